@@ -135,6 +135,7 @@ class PendingRequests {
     this.#bytes += bytes;
     send().then(
       () => this.#onSettled(bytes, 1),
+      // Catch-all: `drainTo` throws it.
       (error: unknown) => {
         const lacksRoom = error instanceof HoldfastError && error.code === 'OOM';
         // With `async`, a store that has been closed meanwhile cannot throw in this callback.

@@ -1,3 +1,4 @@
+import { rethrowBug } from '../base/bugs.js';
 import { digestOf } from '../base/digest.js';
 import type { Consistency } from '../rdb/consistency.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
@@ -46,7 +47,7 @@ export class Saves {
 
   /** Called before `SAVE`. After `read`, this peer has all acknowledged writes. Without a majority, it saves the data that it has. */
   async catchUp(read: () => Promise<unknown>): Promise<void> {
-    await read().catch(() => {});
+    await read().catch(rethrowBug);
   }
 
   /** More servers can load the default version, but only version 12 can store every value. */

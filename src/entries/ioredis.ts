@@ -2,6 +2,7 @@
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import ioredis, { type RedisOptions } from 'ioredis';
+import { logBug } from '../base/bugs.js';
 import { object } from '../base/option-checks.js';
 import { checkPackageVersion } from '../base/optional-packages.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
@@ -145,7 +146,11 @@ class StoreConnector {
     if (this.#target.isInProcess) Object.assign(this.#options, { socketTimeout: undefined });
     this.#stream = await this.#target
       .connect({ isPatient: this.#isPatient })
-      .catch(this.#failedStream)
+      .catch((error) => {
+        if (this.#target.isFinalFailure(error)) throw error;
+        logBug(error);
+        return this.#failedStream(error);
+      })
       .finally(this.#deferErrors);
     this.#stream.once('close', this.#deferErrors);
     if (!this.#isWanted) this.#stream.destroy();
@@ -156,11 +161,10 @@ class StoreConnector {
    * If a connector rejects, ioredis ends its client for good. But the peer of a light client may only be restarting. After a
    * destroyed stream, ioredis keeps its queued commands and tries again.
    */
-  readonly #failedStream = (error: unknown): Duplex => {
-    if (this.#target.isFinalFailure(error)) throw error;
+  #failedStream(error: unknown): Duplex {
     this.firstError = error;
     return new Socket().destroy();
-  };
+  }
 
   /**
    * Like {@link yieldAfterEnd}, for clients that a library has created. A connector has only the options of its client.

@@ -114,6 +114,7 @@ function connect(socket: Socket, target: ClientTarget): void {
   }
   target.connect({ followsRestarts: true }).then(
     (stream) => (socket.destroyed ? stream.destroy() : new Bridge(socket, stream, target).start()),
+    // Catch-all: node-redis emits the error of its socket.
     (error) => socket.destroy(error),
   );
 }
@@ -183,6 +184,7 @@ class Bridge {
     try {
       replies = this.#replies.split(bytes);
     } catch (error) {
+      // Catch-all: node-redis emits the error of its socket.
       this.#socket.destroy(error as Error);
       return;
     }

@@ -4,7 +4,8 @@ import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import type { Duplex } from 'node:stream';
-import { storeClosed } from '../base/errors.js';
+import { isBug } from '../base/bugs.js';
+import { internalError, storeClosed } from '../base/errors.js';
 import { isMisuse } from '../base/kinds.js';
 import { unknownName } from '../base/option-checks.js';
 import { queueMicrotask } from '../base/timers.js';
@@ -317,7 +318,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
    */
   load(path: string | URL, options: LoadOptions = {}): Promise<LoadResult> {
     const file = checkLoadArguments(path, options);
-    return this.#unlessClosed(() => this.#parts.load(file, options), options.signal);
+    return this.#unlessClosed(() => this.#parts.load(file, options), options);
   }
 
   /**
@@ -339,7 +340,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   save(path: string | URL, options: StoreSaveOptions = {}): Promise<StoreSaveResult> {
     const file = checkPath(path);
     checkNames('save', options, ['onProgress', 'signal', 'version', 'compress', 'stale']);
-    return this.#unlessClosed(() => this.#saves.save(file, options), options.signal);
+    return this.#unlessClosed(() => this.#saves.save(file, options), options);
   }
 
   /**
@@ -434,15 +435,20 @@ export class Store extends ServerCommands implements AsyncDisposable {
     return this.#unwatchScripts?.(close) ?? close();
   }
 
-  /** Runs `ask`, or rejects with `CLOSED` or the error of a faulted store. Only misuse is thrown at once. */
-  #unlessClosed<T>(ask: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+  /**
+   * Runs `ask`, or rejects with `CLOSED` or the error of a faulted store. Only misuse is thrown at once. A bug becomes
+   * `INTERNAL`, except in a `job`, which can also reject with anything that its `onProgress` throws.
+   */
+  #unlessClosed<T>(ask: () => Promise<T>, job?: Pick<LoadOptions, 'signal'>): Promise<T> {
     if (this.#closing !== undefined) return Promise.reject(storeClosed());
     try {
       this.#faults.check();
-      return ask().catch((error) => throwWithCaller(error, signal));
+      return ask().catch((error) =>
+        throwWithCaller(job === undefined && isBug(error) ? internalError(error) : error, job?.signal),
+      );
     } catch (error) {
       if (isMisuse(error)) throw error;
-      return Promise.reject(error);
+      return Promise.reject(isBug(error) ? internalError(error) : error);
     }
   }
 

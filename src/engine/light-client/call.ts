@@ -1,10 +1,9 @@
 /** A call of the application without a result. */
 
-import { HoldfastError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
+import { copyError, HoldfastError } from '../../base/errors.js';
 import type { ReplyValue } from '../../native/addon.js';
 import { thrownBy } from '../../resp/codec/encode.js';
-import { decodeReply } from '../../resp/codec/reply.js';
+import { decodeReply, replyError } from '../../resp/codec/reply.js';
 import type { Connection } from './connection.js';
 
 /** What a {@link Call} sends and expects. */
@@ -62,7 +61,7 @@ export class Call {
     } catch (error) {
       // A value is too long for a string.
       if (error instanceof HoldfastError) return error;
-      return new HoldfastError('PROTOCOL', messageOf(error), { mayTakeEffect: this.options.writes });
+      return copyError(replyError(error), { mayTakeEffect: this.options.writes });
     }
   }
 

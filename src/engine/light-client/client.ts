@@ -5,6 +5,7 @@
  */
 
 import { backoffMs, type PauseRange } from '../../base/backoff.js';
+import { logBug } from '../../base/bugs.js';
 import { copyError, HoldfastError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../../base/timers.js';
@@ -111,7 +112,7 @@ export class LightClient {
     if (sent === undefined) return;
     // If the peer does not reply to this request, the connection is closed, which also ends the blocking command.
     const request = this.#newCall({ resp: unblocking, writes: false, bytes: false });
-    request.promise.catch(() => {});
+    request.promise.catch(logBug);
     sent.connection.send([request]);
   }
 

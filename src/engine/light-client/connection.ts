@@ -2,7 +2,6 @@
 
 import { connect, type Socket } from 'node:net';
 import { HoldfastError, protocolError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import type { ReplyValue } from '../../native/addon.js';
 import { parseAddress } from '../../net/address.js';
@@ -14,7 +13,7 @@ import { isSocketPath } from '../../platform/local-sockets.js';
 import { RespClient } from '../../resp/client/resp-client.js';
 import { OK, thrownBy } from '../../resp/codec/encode.js';
 import { GOODBYE, GOODBYE_AFTER_FAULT } from '../../resp/codec/goodbye.js';
-import { decodeReply } from '../../resp/codec/reply.js';
+import { decodeReply, replyError } from '../../resp/codec/reply.js';
 import { ReplySplitter } from '../../resp/codec/reply-splitter.js';
 import { encodeCommand } from '../../resp/codec/request-encoder.js';
 import type { Call } from './call.js';
@@ -154,7 +153,7 @@ export class Connection {
       for (let reply = this.#splitter.next(); reply !== undefined; reply = this.#splitter.next())
         this.#accept(reply);
     } catch (error) {
-      this.destroy(error instanceof HoldfastError ? error : protocolError(messageOf(error)));
+      this.destroy(error instanceof HoldfastError ? error : replyError(error));
     }
     this.#closeIfDone();
   }

@@ -1,5 +1,6 @@
 /** The messages and changes of a light client. Each feed has its own connection, and reconnects until it is closed. */
 
+import { logBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import { clearInterval, setInterval } from '../../base/timers.js';
@@ -34,12 +35,12 @@ export function lightSources(options: ConnectOptions, client: LightClient): Sour
 class FeedClient {
   readonly #client: LightClient;
   readonly #calls = new Set<Call>();
-  readonly #probe = setInterval(() => this.call(['DBSIZE']).catch(() => {}), PROBE_EVERY_MS);
+  readonly #probe = setInterval(() => this.call(['DBSIZE']).catch(logBug), PROBE_EVERY_MS);
 
   constructor(options: ConnectOptions, events: Partial<LightClientEvents> = {}) {
     this.#client = new LightClient(options, { onPeer: () => {}, onRefused: () => {}, ...events });
     // The client continues to connect, and its calls report the reason.
-    this.#client.start().catch(() => {});
+    this.#client.start().catch(logBug);
   }
 
   call(argv: readonly Argument[], { bytes = false } = {}): Promise<ReplyValue> {
@@ -63,7 +64,7 @@ function messages(options: ConnectOptions, { topic, names, bytes }: Subscribing)
   const start = () => Promise.all(names.map((name) => client.call([command, name])));
   const client: FeedClient = new FeedClient(options, {
     onPeer: ({ isConnected }) => {
-      if (isConnected) start().catch(() => {});
+      if (isConnected) start().catch(logBug);
     },
     onPush: (push) => {
       const message = messageOfPush(decodeMessages(push, bytes)[0] ?? []);

@@ -80,6 +80,7 @@ export class RedisLink {
       await inTime(limits, greet(redis, db));
     } catch (error) {
       redis.disconnect();
+      // Catch-all: the errors of ioredis have no code.
       throw failureOf(trouble ?? error, address);
     }
     return new RedisLink(redis, redisLabel(address), limits.timeoutMs);
@@ -98,6 +99,7 @@ export class RedisLink {
       this.close();
     };
     const cancelTimer = blocks ? undefined : replyTimers.after(this.#timeoutMs, expire);
+    // Catch-all: the errors of ioredis have no code. The first one is thrown below.
     const replies = await Promise.all(commands.map((argv) => this.#call(argv).catch((error) => error)));
     cancelTimer?.();
     const cause = replies.find(isError);
@@ -136,6 +138,7 @@ export class RedisLink {
 async function loadClient(): Promise<typeof Redis> {
   checkPackageVersion('ioredis', 'connecting to Redis');
   const loaded = await import('ioredis').catch((cause: unknown) => {
+    // Catch-all: loading a package can throw anything.
     const isMissing = codeOf(cause) === 'ERR_MODULE_NOT_FOUND';
     const reason = isMissing ? 'is not installed' : `cannot be loaded (${messageOf(cause)})`;
     const text = `connecting to Redis needs the package ioredis, which ${reason}: npm install ioredis`;
@@ -162,6 +165,7 @@ export function decode(reply: unknown, bytes: boolean): ReplyValue {
   try {
     return bytes ? reply : reply.toString();
   } catch {
+    // Catch-all: only the conversion runs here, and each runtime has its own error for it.
     throw tooLong(reply);
   }
 }

@@ -44,6 +44,7 @@ export class RedisServer {
       this.#shared = undefined;
     };
     this.#shared = this.#connect();
+    // Catch-all: the caller receives the error of `#shared`.
     this.#shared.then((link) => this.#open.get(link)).then(forget, forget);
     return this.#shared;
   }

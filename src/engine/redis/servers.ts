@@ -4,6 +4,7 @@
  */
 
 import { backOff } from '../../base/backoff.js';
+import { isBug, logBug } from '../../base/bugs.js';
 import { copyError, HoldfastError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import { performance } from '../../base/timers.js';
@@ -148,7 +149,7 @@ export class RedisServers {
       try {
         return await attempt(destination);
       } catch (error) {
-        if (this.isCluster && (isRepeatable(error) || isTimeout(error))) this.discover().catch(() => {});
+        if (this.isCluster && (isRepeatable(error) || isTimeout(error))) this.discover().catch(logBug);
         // From the first failure on, because a blocked call may have waited for any time.
         deadlineMs ??= performance.now() + this.#timeoutMs;
         if (!isRepeatable(error) || performance.now() >= deadlineMs) throw error;
@@ -192,8 +193,8 @@ export class RedisServers {
         `${label} is not part of a Redis Cluster, so it must be the only address`,
       );
     });
-    const ranges = await Promise.any(replies).catch(({ errors }: AggregateError) =>
-      Promise.reject(errors[0]),
+    const ranges = await Promise.any(replies).catch((all: AggregateError) =>
+      Promise.reject(all.errors.find(isBug) ?? all.errors[0]),
     );
     this.#slots.replace(ranges);
   }

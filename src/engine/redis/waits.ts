@@ -1,6 +1,7 @@
 /** Blocking commands. Each one waits on a connection of its own. */
 
 import { backOff } from '../../base/backoff.js';
+import { logBug } from '../../base/bugs.js';
 import type { HoldfastError } from '../../base/errors.js';
 import { performance } from '../../base/timers.js';
 import { unwatchAbort, watchAbort } from '../../base/wait.js';
@@ -59,9 +60,16 @@ async function block(
 ): Promise<ReplyValue> {
   for (const signal of signals) signal.throwIfAborted();
   const link = await server.borrow();
-  const id = link.ask('CLIENT', 'ID').then(String, () => '');
+  const id = link
+    .ask('CLIENT', 'ID')
+    .catch(logBug)
+    .then((reply) => String(reply ?? ''));
   let isBlocked = true;
-  const stop = (): void => void unblock(server, id, () => isBlocked).catch(() => link.close());
+  const stop = (): void =>
+    void unblock(server, id, () => isBlocked).catch((error) => {
+      logBug(error);
+      link.close();
+    });
   try {
     for (const signal of signals) signal.throwIfAborted();
     for (const signal of signals) watchAbort(signal, stop);

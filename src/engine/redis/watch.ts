@@ -1,4 +1,6 @@
 /** `WATCH` on a connection of its own. A lost connection or a moved slot counts as a conflict. */
+
+import { logBug } from '../../base/bugs.js';
 import type { Request, Watch } from '../../commands/executor.js';
 import { items } from '../../commands/shapes.js';
 import type { Argument, ReplyValue } from '../../native/addon.js';
@@ -52,7 +54,7 @@ export class RedisWatch implements Watch {
   }
 
   release(): void {
-    this.#watching?.then(abandon, () => {});
+    this.#watching?.then(abandon, logBug);
   }
 }
 

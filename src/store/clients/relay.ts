@@ -8,6 +8,7 @@
  */
 import type { Duplex } from 'node:stream';
 import { backOff } from '../../base/backoff.js';
+import { logBug } from '../../base/bugs.js';
 import { setImmediate } from '../../base/timers.js';
 import { firstEvent } from '../../base/wait.js';
 import { type BlockingRequest, mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.js';
@@ -156,7 +157,8 @@ class Relay implements SocketServer {
     for (let failures = 0; this.#isWanted && native.boottimeMs() < deadlineMs; failures++) {
       try {
         return await this.#redial.dial();
-      } catch {
+      } catch (error) {
+        logBug(error);
         await backOff(failures);
       }
     }
@@ -188,6 +190,7 @@ class Relay implements SocketServer {
     try {
       work();
     } catch (error) {
+      logBug(error);
       this.#end(error as Error);
     }
   }

@@ -63,7 +63,7 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
     if (this.recent.length > RECENT_EVENTS_MAX) this.recent.shift();
     diagnostics.publish(message);
     if (this.#logger === undefined && this.listenerCount(message.event) === 0) warnOf(message);
-    // A logger that throws or rejects has no place left to report it.
+    // Catch-all: a logger that throws or rejects has no place left to report it.
     this.#log(message).catch(() => {});
     return EventEmitter.prototype.emit.call(this, message.event, ...args);
   }

@@ -57,6 +57,7 @@ export class FaultWatch {
     try {
       this.#checkKeyspaces();
     } catch (cause) {
+      // Catch-all: any error faults the store.
       const error = new HoldfastError('FAULTED', messageOf(cause));
       if (this.#engine.cluster === undefined) this.#events.emit('fault', error);
       else this.#engine.cluster.fault(error);

@@ -29,6 +29,7 @@ export function healthSourceOf(
         faults.check();
         return undefined;
       } catch (error) {
+        // Catch-all: the health check reports any error as the fault.
         return error;
       }
     },

@@ -1,5 +1,6 @@
 /** The result of `Store.metrics`, and the parts of it that come from the meters and from the addon. */
 
+import { logBug } from '../../base/bugs.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../../base/histogram.js';
 import { residentBytes } from '../../base/shortage.js';
 import { countedCode, METER, type Meter } from '../../commands/api/meter.js';
@@ -131,8 +132,9 @@ function nativeMetrics(data: LocalData | undefined, counters: SharedCounters | u
   try {
     const { keyspaces } = data;
     return { keyspace: keyspaceMetrics(keyspaces), ...respMetrics(keyspaces[0] ?? 0, counters) };
-  } catch {
+  } catch (error) {
     // The keyspaces are closed or faulted.
+    logBug(error);
     return { commands: [], errors: [] };
   }
 }

@@ -1,9 +1,18 @@
-import { attempt } from '../../base/bugs.js';
+import { logBug } from '../../base/bugs.js';
 import { clearInterval, queueMicrotask, setInterval } from '../../base/timers.js';
-import { native } from '../../native/addon.js';
+import { type NativeHandle, native } from '../../native/addon.js';
 import type { StoreEmitter } from './emitter.js';
 
 const CHECK_EVERY_MS = 1_000;
+
+/** Never throws, because that would skip the store's `close()`. */
+function tryAttach(keyspaces: readonly number[]): NativeHandle<string> | undefined {
+  try {
+    return native.attach(keyspaces, 'local', false);
+  } catch (error) {
+    return logBug(error);
+  }
+}
 
 /**
  * Emits `scriptStopped` for each script that was stopped after a write. The event cannot be derived from the reply: the
@@ -30,7 +39,7 @@ export function watchStoppedScripts(
   }, CHECK_EVERY_MS).unref();
   return async (close) => {
     // A script can still be stopped while the store closes. The handle keeps the keyspaces until the last check.
-    const handle = attempt(() => native.attach(keyspaces, 'local', false));
+    const handle = tryAttach(keyspaces);
     try {
       await close();
     } finally {

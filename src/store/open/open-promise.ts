@@ -24,6 +24,7 @@ export class OpenPromise extends NativePromise<Store> {
   ): Promise<A | B> {
     if (onFailed) this.#root.#isHandled = true;
     // `opening.then(listen)` handles nothing, but a `catch` on its result does.
+    // Catch-all: these are the application's own handlers.
     const derived = super.then(onOpened, onFailed);
     (derived as unknown as OpenPromise).#root = this.#root;
     return derived;
@@ -43,6 +44,7 @@ export class OpenPromise extends NativePromise<Store> {
    * log those, and keep the process running. A derived promise is the application's own, like any other promise.
    */
   observe(onOpened: (store: Store) => void, onFailed: (reason: unknown) => void): Promise<void> {
+    // Catch-all: the Redis client rejects its commands with the error.
     if (this !== this.#root) return this.then(onOpened, onFailed);
     return super.then(onOpened, (error) => {
       onFailed(error);

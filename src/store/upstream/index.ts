@@ -1,7 +1,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { EventEmitter } from 'node:events';
 import { tmpdir } from 'node:os';
-import { HoldfastError } from '../../base/errors.js';
+import { isBug } from '../../base/bugs.js';
+import { HoldfastError, internalError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { trueOrFalse, whole } from '../../base/option-checks.js';
@@ -217,6 +218,7 @@ export class Upstream {
       address: parseRedisAddress(url),
       ending,
       started,
+      // Catch-all: `onEnd` emits `followFailed`, and rejects `follow()`.
       ended: started.then((link) => link.run()).catch(onEnd),
     };
     this.#following = following;
@@ -266,6 +268,7 @@ async function caughtUp({ started, ending }: Following, timeoutMs: number): Prom
     await link.catchUp(AbortSignal.any([ending.signal, timeout]));
   } catch (cause) {
     ending.signal.throwIfAborted();
+    if (isBug(cause)) throw internalError(cause);
     if (!timeout.aborted) {
       const text = `cannot read the replication offset of ${messageOf(cause)}; if the server is lost, cut over with force`;
       throw new HoldfastError(cause instanceof HoldfastError ? cause.code : 'IO', text, { cause });

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { backoffMs, type PauseRange } from '../../base/backoff.js';
-import { HoldfastError, protocolError } from '../../base/errors.js';
+import { logBug } from '../../base/bugs.js';
+import { HoldfastError, ioError, protocolError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { shortageOf } from '../../base/shortage.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../../base/timers.js';
@@ -84,6 +85,8 @@ export class UpstreamLink {
       }
     } catch (thrown) {
       signal.throwIfAborted();
+      // `follow()` may have resolved long ago, and `followFailed` has no stack.
+      logBug(thrown);
       throw this.#explained(thrown);
     }
   }
@@ -147,7 +150,9 @@ export class UpstreamLink {
         await sleep(HEARTBEAT_MS, { signal });
         source ??= await this.#connect(signal);
         this.#serverOffset = (await positionOf(source)).offset;
-      } catch {
+      } catch (error) {
+        // The application can abort with any reason.
+        if (!signal.aborted) logBug(error);
         source?.close();
         source = undefined;
         this.#serverOffset = undefined;
@@ -246,8 +251,8 @@ export class UpstreamLink {
   }
 
   #explained(cause: unknown): HoldfastError {
-    const code = cause instanceof HoldfastError ? cause.code : 'IO';
     const label = redisLabel(this.#options.address);
+    const { code } = ioError(cause, label);
     const reason = messageOf(cause).replace(`${label}: `, '').replace(`${code} `, '').replace(/\.$/, '');
     const hint = code in HINTS ? `; ${HINTS[code]}` : '';
     return new HoldfastError(code, `cannot follow ${label}: ${reason}${hint}`, { cause });

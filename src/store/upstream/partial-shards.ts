@@ -1,4 +1,6 @@
 /** Following with partial replication. Every process hosts shard 0 and reports its position as the store's, so it advances last. */
+
+import { logBug } from '../../base/bugs.js';
 import { decodePosition } from '../../engine/upstream-status.js';
 import { type ALL_AT_ONCE, release, type ShardWork, ShardWriter } from './shards.js';
 
@@ -15,7 +17,8 @@ class PartialModeWriter extends ShardWriter {
       for (const shards of [this.#all.slice(1), [0]]) await this.onEach(work, shards);
     } catch (error) {
       // The first error has the reason, so one of this further step is dropped.
-      if (!this.signal.aborted) await this.#shareFailure().catch(() => {});
+      if (!this.signal.aborted)
+        await this.#shareFailure().catch((further) => this.signal.aborted || logBug(further));
       throw error;
     }
   }

@@ -4,7 +4,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { HoldfastError } from '../../base/errors.js';
+import { HoldfastError, ioError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { nextTurn as immediate, sleep } from '../../base/timers.js';
 import { untilAborted } from '../../base/wait.js';
@@ -62,7 +62,7 @@ export async function release(access: ShardAccess, force: boolean, onAll = atOnc
   } catch (cause) {
     // `follow` would refuse the keys of a released shard, and suggest to replace them.
     const text = `${messageOf(cause)}; following has stopped, and some shards may be writable: cut over with force`;
-    throw new HoldfastError(codeOf(cause) ?? 'INTERNAL', text, { cause });
+    throw new HoldfastError(ioError(cause, 'the store').code, text, { cause });
   }
   return true;
 }
@@ -186,6 +186,7 @@ export class ShardWriter {
   protected async onEach(work: ShardWork, shards = [...this.#texts.keys()]): Promise<void> {
     this.signal.throwIfAborted();
     const results = shards.map((shard) => work(shard));
+    // Catch-all: `Promise.all` throws the first error below.
     await untilAborted(Promise.allSettled(results), this.signal);
     this.signal.throwIfAborted();
     await Promise.all(results);

@@ -1,10 +1,10 @@
-import { protocolError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
+import { HoldfastError, protocolError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import { factOf } from '../../commands/facts.js';
 import { routeOf } from '../../engine/router.js';
 import type { StreamPosition } from '../../engine/upstream-status.js';
 import { excerpt, nameOf } from '../../resp/codec/arguments.js';
+import { ProtocolError } from '../../resp/codec/protocol-error.js';
 import { encodeCommand } from '../../resp/codec/request-encoder.js';
 import { RequestParser } from '../../resp/codec/request-parser.js';
 import { REQUEST_BYTES_MAX, type RoutedRequest } from './shards.js';
@@ -61,7 +61,7 @@ export class StreamDecoder {
     try {
       return this.#parser.next();
     } catch (error) {
-      throw protocolError(messageOf(error));
+      throw error instanceof ProtocolError ? protocolError(error.message) : error;
     }
   }
 
@@ -94,6 +94,7 @@ function shardOf(argv: Argv, shards: number): number | 'all' {
     const route = routeOf(argv, command, shards);
     return route === 'any' ? 0 : route;
   } catch (error) {
-    throw refusal(codeOf(error) ?? 'INTERNAL', argv, `is refused: ${messageOf(error)}`);
+    if (!(error instanceof HoldfastError)) throw error;
+    throw refusal(error.code, argv, `is refused: ${error.message}`);
   }
 }

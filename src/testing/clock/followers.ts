@@ -56,7 +56,7 @@ export class Followers {
       this.#last = setting;
       return setting;
     } catch {
-      // The test has replaced `Date` by a stub without a time. Its stores continue with their last setting.
+      // Catch-all: the test has replaced `Date` by a stub without a time. Its stores continue with their last setting.
       return undefined;
     }
   }

@@ -83,7 +83,8 @@ function clientClass(serverOf: ServerOf) {
     override sendCommand(command: Command, stream?: never): unknown {
       if (this.status === 'connect' && HANDSHAKE.includes(command.name))
         return super.sendCommand(command, stream);
-      // With `lazyConnect`, the first command connects. ioredis reports a failure to the waiting commands.
+      // With `lazyConnect`, the first command connects.
+      // Catch-all: ioredis reports a failure to the waiting commands.
       if (this.status === 'wait' && this.options.enableOfflineQueue) this.connect().catch(() => {});
       serverOf(this.options).order.add(this, () => super.sendCommand(command, stream));
       return command.promise;

@@ -12,6 +12,7 @@ function load(): typeof import('ioredis') {
   try {
     return createRequire(import.meta.url)('ioredis');
   } catch (cause) {
+    // Catch-all: loading a package can throw anything.
     throw new HoldfastError('NEEDS_PACKAGE', `${FEATURE} needs ioredis: npm install ioredis`, { cause });
   }
 }

@@ -1,7 +1,6 @@
 /** The addresses that a test store takes over, and the one that it has for itself. */
 
-import { attempt } from '../../base/bugs.js';
-import { messageOf } from '../../base/kinds.js';
+import { isMisuse, messageOf } from '../../base/kinds.js';
 import { whole } from '../../base/option-checks.js';
 import { testGlobal } from '../../base/test-global.js';
 import { type Address, isAnyAddress, isLoopback, parseAddress } from '../../net/address.js';
@@ -46,13 +45,19 @@ export function patternOf(address: TestAddress, name: string): AddressPattern {
       : parseAddress(address);
     return { host: host.toLowerCase(), port };
   } catch (error) {
+    if (!isMisuse(error)) throw error;
     throw new TypeError(`${name} must be a port, host:port or a redis:// URL: ${messageOf(error)}`);
   }
 }
 
 /** Like {@link patternOf}, but returns an empty list for an invalid address, which a test may set on purpose. */
 export function patternsInVariable(address: TestAddress): AddressPattern[] {
-  return attempt(() => [patternOf(address, 'the address')]) ?? [];
+  try {
+    return [patternOf(address, 'the address')];
+  } catch (error) {
+    if (!isMisuse(error)) throw error;
+    return [];
+  }
 }
 
 /** The names that a Redis server commonly has in Docker Compose and in the service containers of CI. */

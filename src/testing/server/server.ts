@@ -1,4 +1,5 @@
 import type { Duplex } from 'node:stream';
+import { logBug } from '../../base/bugs.js';
 import { native } from '../../native/addon.js';
 import { type Address, formatAddress } from '../../net/address.js';
 import type { Client, ServerContext, Settings } from '../../resp-server/client.js';
@@ -133,7 +134,7 @@ export class TestServer {
     const present = allSettings(server);
     const changes = [...settings].filter(([name, value]) => present.get(name) !== value);
     // The keyspace changes at once, and the other settings before the next request. Only a closed store can fail.
-    applySettings(new Map(changes), server).catch(() => {});
+    applySettings(new Map(changes), server).catch(logBug);
   }
 
   /** Finishes the commands that the clients have already been given. No fault delays them any longer. */

@@ -1,6 +1,6 @@
 /** The store of a test file, for port 6379 and the addresses in the environment. */
 
-import { messageOf } from '../../base/kinds.js';
+import { isMisuse, messageOf } from '../../base/kinds.js';
 import { testGlobal } from '../../base/test-global.js';
 import { formatAddress } from '../../net/address.js';
 import { REDIS_PORT } from '../../resp/client/redis-address.js';
@@ -41,6 +41,7 @@ function checkUrl(url: string): void {
   try {
     patternOf(url, 'REDIS_URL');
   } catch (error) {
+    if (!isMisuse(error)) throw error;
     throw new TypeError(`${messageOf(error)}; for the tests, set REDIS_URL=redis://localhost:6379`);
   }
 }
