@@ -31,6 +31,8 @@ export function isBug(thrown: unknown): boolean {
   // Without a cause, this is the reply of another process, whose bug must not fault this one.
   if (code === 'INTERNAL') return cause !== undefined;
   if (code === undefined) return message !== NO_MEMORY;
+  // A script or a server can choose any code.
+  if (name === 'HoldfastError') return false;
   return MISUSE_CODE.test(code) || name === 'DataCloneError';
 }
 

@@ -22,7 +22,7 @@ test.each(['compareOptions', 'restoreFiles'] as const)('a bug in %s faults the s
   const { store, faults } = await openWatched();
   const bug = new TypeError('planted');
   using _ = vi.spyOn(DirectoryAccess.prototype, step).mockImplementation(throwing(bug));
-  await expect.poll(() => faults, SOON).toMatchObject([{ code: 'FAULTED', cause: bug }]);
+  await expect.poll(() => faults, SOON).toMatchObject([{ code: 'FAULTED', cause: { stack: bug.stack } }]);
   await expect(store.set('key', 'value')).rejects.toMatchObject({ code: 'FAULTED' });
 });
 
@@ -31,7 +31,7 @@ test('the upkeep outlasts a lack of descriptors', async () => {
   const shortage = Object.assign(new Error('too many open files'), { code: 'EMFILE' });
   using step = vi.spyOn(DirectoryAccess.prototype, 'compareOptions').mockImplementation(throwing(shortage));
   await expect.poll(() => step.mock.calls.length, SOON).toBeGreaterThan(1);
-  expect(await store.set('key', 'value')).toBe('OK');
+  expect(await store.set('key', 'value')).toBe(true);
   expect(faults).toEqual([]);
 });
 
