@@ -1,7 +1,7 @@
 /** `holdfast exec`: runs a command with a store in memory, which it finds through the variables for Redis. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { attempt } from '../base/bugs.js';
+import { attempt, rethrowBug } from '../base/bugs.js';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { formatAddress } from '../net/address.js';
 import { type Flag, optionsOf } from '../options/flags.js';
@@ -73,6 +73,7 @@ async function exitCodeOfChild(child: ChildProcess, program: string): Promise<nu
     const [exitCode, signal] = await once(child, 'exit');
     return exitCode ?? exitCodeAfter(signal);
   } catch (error) {
+    rethrowBug(error);
     const isMissing = codeOf(error) === 'ENOENT';
     const advice = /[\s=]/.test(program)
       ? `; no shell interprets it, so write: holdfast exec -- ${SHELL_EXAMPLE}`

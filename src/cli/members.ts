@@ -1,5 +1,6 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 
+import { rethrowBug } from '../base/bugs.js';
 import { codeOf, messageOf } from '../base/kinds.js';
 import { printable } from '../base/printable.js';
 import { askPeer } from '../cluster/reports/member-shapes.js';
@@ -49,6 +50,7 @@ async function connectAny(
     try {
       return await connect(address, credentials, timeoutMs);
     } catch (error) {
+      rethrowBug(error);
       errors.push(error);
     }
   }

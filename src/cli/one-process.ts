@@ -1,5 +1,6 @@
 /** Keeps a command that concerns one process from choosing a random one. */
 import { lookup } from 'node:dns/promises';
+import { rethrowBug } from '../base/bugs.js';
 import { formatAddress, parseAddress } from '../net/address.js';
 import { UsageError } from './common/failure.js';
 
@@ -9,7 +10,7 @@ import { UsageError } from './common/failure.js';
  */
 export async function requireOneProcess(address: string, command: string): Promise<void> {
   const { host, port } = parseAddress(address);
-  const found = await lookup(host, { all: true }).catch(() => []);
+  const found = (await lookup(host, { all: true }).catch(rethrowBug)) ?? [];
   for (const family of [4, 6]) {
     const ips = new Set(found.filter((one) => one.family === family).map((one) => one.address));
     if (ips.size < 2) continue;

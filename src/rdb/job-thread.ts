@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
+import { isBug } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 import { isError } from '../base/kinds.js';
 import { shortageOf } from '../base/shortage.js';
@@ -112,6 +113,7 @@ export async function readAll(
 
 function failure(error: unknown, path: string | undefined): Outcome {
   if (error instanceof Cancelled) return { kind: 'cancelled' };
+  if (isBug(error)) return { kind: 'bug', bug: error };
   if (!isError(error) || !('code' in error) || typeof error.code !== 'string') throw error;
   const { code } = error;
   if (error instanceof CorruptRdbError) {
@@ -125,8 +127,7 @@ function failure(error: unknown, path: string | undefined): Outcome {
 }
 
 /**
- * Runs a job with `run`. Expected failures are sent to the caller as an {@link Outcome}, other errors are
- * thrown.
+ * Runs a job with `run`. Failures and bugs are sent to the caller as an {@link Outcome}.
  */
 export async function serve<O extends object>(
   job: Job<O>,
@@ -137,6 +138,7 @@ export async function serve<O extends object>(
   try {
     client.end({ kind: 'done', value: await run(job.order, client) });
   } catch (error) {
+    // Catch-all: the job rejects with it on the caller's thread.
     client.end(failure(error, 'path' in job.order ? String(job.order.path) : undefined));
   }
 }

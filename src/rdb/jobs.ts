@@ -48,6 +48,7 @@ type Fault = Pick<CorruptRdbError, 'path' | 'reason' | 'offset'>;
 export type Outcome =
   | { kind: 'done'; value: unknown }
   | { kind: 'failed'; code: string; message: string; fault?: Fault; shortage?: Shortage | undefined }
+  | { kind: 'bug'; bug: unknown }
   | { kind: 'cancelled' };
 
 /** What a job tells its caller. */

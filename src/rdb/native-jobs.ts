@@ -49,6 +49,7 @@ export async function resultOf<T extends object | string>(
     try {
       if (thrown === undefined) onProgress?.(...job.progress);
     } catch (error) {
+      // Catch-all: it is rethrown when the job has ended.
       thrown = { error };
       job.cancel();
     }
@@ -78,6 +79,7 @@ export class Jobs {
   /** Aborts all jobs with this reason. Resolves when they have ended. */
   async close(reason: unknown): Promise<void> {
     for (const ending of this.#running.keys()) ending.abort(reason);
+    // Catch-all: `run` has returned the same promises.
     await Promise.allSettled(this.#running.values());
   }
 }

@@ -1,5 +1,6 @@
 /** The RDB files of a cluster with partial replication. */
 import { stat } from 'node:fs/promises';
+import { rethrowBug } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 import { codeOf } from '../base/kinds.js';
 import type { Consistency } from './consistency.js';
@@ -13,7 +14,7 @@ export async function checkMayReplace(path: string, { missingShards }: Consisten
   if (missingShards === undefined) return;
   const hasContent = await stat(path).then(
     ({ size }) => size > 0,
-    (error) => codeOf(error) !== 'ENOENT',
+    (error) => rethrowBug(error) ?? codeOf(error) !== 'ENOENT',
   );
   if (!hasContent) return;
   const text = `${path} was not replaced, because the new file would be missing shards ${missingShards.join(', ')}`;

@@ -18,7 +18,7 @@ export async function* pieces(
   };
   const job = start(work, signal, (done, total, note) => onProgress?.(done, total ?? 0, note), put);
   const ended = job.result.finally(put);
-  // The error is thrown below, unless the reader has left the loop.
+  // Catch-all: the error is thrown below, unless the reader has left the loop.
   ended.catch(() => {});
   let complete = false;
   try {

@@ -8,7 +8,7 @@ import { MessageChannel } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { detached } from '../base/async-context.js';
 import { attempt } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
+import { HoldfastError, internalError } from '../base/errors.js';
 import { messageOf } from '../base/kinds.js';
 import { shortageError } from '../base/shortage.js';
 import { nextTurn } from '../base/timers.js';
@@ -85,6 +85,7 @@ export function start(
       try {
         if (thrown === undefined) onProgress(done, total, note);
       } catch (error) {
+        // Catch-all: the result rejects with it.
         thrown = { error };
         cancel();
       }
@@ -103,6 +104,7 @@ export function start(
     detached(() => run(work.module, { order: work.order, port: there, state })).catch(reject);
     const outcome = await ended;
     if (outcome.kind === 'failed') throw failureOf(outcome);
+    if (outcome.kind === 'bug') throw internalError(outcome.bug);
     if (outcome.kind === 'cancelled') signal?.throwIfAborted();
     if (thrown !== undefined) throw thrown.error;
     return outcome.kind === 'done' ? outcome.value : undefined;
@@ -132,6 +134,7 @@ async function run(module: string, job: Job): Promise<void> {
   try {
     await runner.run(job, { transferList: [job.port], filename: module });
   } catch (error) {
+    // Catch-all: Piscina's errors have no code. A job reports its own bug as an outcome.
     throw poolError(failures.get(runner) ?? error);
   }
 }
@@ -158,6 +161,7 @@ function loadPiscina(): { Piscina: typeof Piscina } {
   try {
     return require(piscinaPath);
   } catch (cause) {
+    // Catch-all: a broken package can throw anything.
     throw poolError(cause);
   }
 }

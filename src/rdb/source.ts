@@ -6,6 +6,7 @@ import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { isSharedArrayBuffer, isUint8Array } from 'node:util/types';
+import { logBug } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 import { isUrl } from '../base/kinds.js';
 import { nextTurn } from '../base/timers.js';
@@ -65,6 +66,7 @@ async function* impatient(
     }
   } finally {
     // Not awaited, because a silent stream may never end.
+    // Catch-all: the application's stream can throw anything.
     chunks.return?.().catch(() => {});
   }
 }
@@ -162,7 +164,7 @@ async function* readAhead(
   let position = from;
   const read = () => {
     const reading = file.read(filled, 0, bytesMax, position);
-    // The error is thrown below, unless the reader has stopped.
+    // Catch-all: the error is thrown below, unless the reader has stopped.
     reading.catch(() => {});
     return reading;
   };
@@ -178,7 +180,7 @@ async function* readAhead(
       yield chunk;
     }
   } finally {
-    await reading.catch(() => {});
+    await reading.catch(logBug);
   }
 }
 

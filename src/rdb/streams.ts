@@ -3,6 +3,7 @@
  * most of the time, so they do not count for the limit of `whenFree`. Otherwise two peers that send to each
  * other could both lack a job to load with.
  */
+import { logBug } from '../base/bugs.js';
 import { type NativeJob, type NativeLoaded, type NativeSnapshot, native } from '../native/addon.js';
 import type { NativeRdbPipe } from '../native/addon-rdb.js';
 import { pause, resultOf, translated } from './native-jobs.js';
@@ -82,7 +83,7 @@ function streamOf<T extends object>(
 ): Stream<T> {
   const closing = new AbortController();
   const ended = resultOf(job, name, { signal: closing.signal }).finally(onEnded);
-  const settled = ended.catch(() => {});
+  const settled = ended.catch(logBug);
   const close = async (): Promise<void> => {
     closing.abort();
     await settled;

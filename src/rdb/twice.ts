@@ -1,5 +1,6 @@
 /** A check for files that are read twice: first to verify them, then to use them. */
 import { stat } from 'node:fs/promises';
+import { rethrowBug } from '../base/bugs.js';
 import { HoldfastError } from '../base/errors.js';
 
 /**
@@ -9,7 +10,7 @@ import { HoldfastError } from '../base/errors.js';
  * @throws HoldfastError `IO`.
  */
 export async function readableTwice(path: string): Promise<void> {
-  const found = await stat(path).catch(() => undefined);
+  const found = await stat(path).catch(rethrowBug);
   if (found === undefined || found.isFile()) return;
   const reason = found.isDirectory()
     ? 'it is a directory'

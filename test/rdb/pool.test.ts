@@ -4,6 +4,8 @@ import { promisify } from 'node:util';
 import { Keyspace } from 'holdfast';
 import { expect, it } from 'vitest';
 import { checkRdb, rdbJson } from '../../dist/entries/rdb.js';
+import { rdbWork } from '../../dist/rdb/jobs.js';
+import { start } from '../../dist/rdb/pool.js';
 import { Temporary } from './temporary.js';
 
 const asModule = (source: string): string => `data:text/javascript,${encodeURIComponent(source)}`;
@@ -46,6 +48,13 @@ it('a thread that cannot start fails what needs it, each time, and nothing else'
   const refusal = 'IO a worker thread for RDB files failed: not today';
   const stdout = `1 ${refusal}\n2 ${refusal}\n`;
   expect(await run(noThreads, path)).toEqual({ stdout, stderr: '' });
+});
+
+it('a bug in a job fails it with INTERNAL, and not with IO', async () => {
+  using directory = new Temporary();
+  const work = rdbWork({ kind: 'join', path: directory.path('dump.rdb') } as never);
+  const { result } = start(work, undefined, () => {});
+  await expect(result).rejects.toMatchObject({ code: 'INTERNAL', cause: expect.anything() });
 });
 
 it('what the host loads before its program is not loaded by the threads', { timeout: 30_000 }, async () => {

@@ -134,7 +134,7 @@ export class VirtualPlatform {
       list: (_, deps) =>
         settings.isDiscovered && deployment && cache
           ? new DiscoveredList(deployment.names.readerOf(peer, process, cache), { ...deps, clock, probe })
-          : new FixedList(settings.peers, settings.self, clock, { probe, onChange: deps.onChange }),
+          : new FixedList(settings.peers, settings.self, clock, { ...deps, probe }),
       directorySocket: () =>
         joined && {
           dials: true,

@@ -1,6 +1,7 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
 
 import { randomUUID } from 'node:crypto';
+import { rethrowBug } from '../../base/bugs.js';
 import { messageOf } from '../../base/kinds.js';
 import { printable } from '../../base/printable.js';
 import { archiveError, problemOf, unlessDamaged } from '../../cluster/archive/objects.js';
@@ -119,6 +120,7 @@ async function checkServer({
     const { refusal } = await probe(objects, randomUUID());
     return { isRefused: refusal !== undefined, note: refusal };
   } catch (error) {
+    rethrowBug(error);
     const text = 'Not checked: a restore without backup.readOnly also has to write to the archive';
     return { isRefused: false, note: `${text}, and this command could not (${messageOf(error)}).` };
   }

@@ -1,3 +1,4 @@
+import { rethrowBug } from '../../base/bugs.js';
 import { messageOf } from '../../base/kinds.js';
 import { printable } from '../../base/printable.js';
 import { folders } from '../../cluster/archive/layout.js';
@@ -56,7 +57,7 @@ async function overviewText(timelines: Timelines, shards: readonly ArchivedShard
   const rows: (string | number)[][] = [];
   for (const stored of timelines.all) {
     const { number, shards: count } = stored.timeline;
-    const objects = await timelines.objects.storage.list(folders.history(number)).catch(() => undefined);
+    const objects = await timelines.objects.storage.list(folders.history(number)).catch(rethrowBug);
     const bytes = objects?.reduce((sum, object) => sum + object.bytes, 0) ?? 'unknown';
     const owner = ownerText(stored, stored === timelines.present);
     rows.push([number, timeText(stored.storedAtMs), startText(stored), owner, count, bytes]);

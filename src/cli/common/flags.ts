@@ -1,6 +1,6 @@
 /** Adds the flags of the table of options to commands, and reads their values. */
 import { type Command, Option } from 'commander';
-import { messageOf } from '../../base/kinds.js';
+import { isMisuse } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { parseVariable } from '../../options/environment.js';
 import { FLAGS, type Flag, variableOf } from '../../options/flags.js';
@@ -74,6 +74,6 @@ function isSwitchedOff(flag: Flag): boolean {
   try {
     return parseVariable(flag, process.env) === false;
   } catch (error) {
-    throw new UsageError(messageOf(error));
+    throw isMisuse(error) ? new UsageError(error.message) : error;
   }
 }

@@ -1,6 +1,7 @@
 /** `localhost` has two addresses, and a client can use either one. */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
+import { rethrowBug } from '../../base/bugs.js';
 import { timeoutSignal } from '../../base/timers.js';
 import { isAnyAddress } from '../../net/address.js';
 
@@ -14,7 +15,8 @@ async function accepts(host: string, port: number): Promise<boolean> {
   try {
     await once(socket, 'connect', { signal: timeoutSignal(CONNECT_WITHIN_MS) });
     return true;
-  } catch {
+  } catch (error) {
+    rethrowBug(error);
     return false;
   } finally {
     socket.destroy();
@@ -50,7 +52,7 @@ export async function forwardIpv6(port: number): Promise<() => void> {
   });
   // On a system without IPv6, no client needs this address.
   server.on('error', () => {});
-  await once(server.listen(port, IPV6), 'listening').catch(() => {});
+  await once(server.listen(port, IPV6), 'listening').catch(rethrowBug);
   return () => {
     server.close();
     for (const socket of sockets) socket.destroy();

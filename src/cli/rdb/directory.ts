@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
+import { logBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { untilAborted } from '../../base/wait.js';
 import {
@@ -83,7 +84,7 @@ async function visit<T>(options: OpenOptions, { bar, signal }: Watch, work: Work
 /** A full or hung disk only shows as a timeout, because the writes that were already sent keep waiting. */
 async function throwWithDiskProblem(error: unknown, store: Store): Promise<never> {
   if (error instanceof HoldfastError && error.code === 'TIMEOUT') {
-    const status = await store.status().catch(() => undefined);
+    const status = await store.status().catch(logBug);
     const problem = status?.problems.find(({ name }) => name === 'DiskFull' || name === 'DiskHung');
     // The timeout's own advice, to flush the store, would be wrong in the middle of a restore.
     if (problem !== undefined) error.message = `${problem.title}. ${problem.detail}`;
@@ -147,6 +148,7 @@ export class DirectoryRestore {
         dial: () => store.connectClient(false, true),
       };
       const restored = restoreTo(path, [address], { ...options, timeoutMs: TIMEOUT_MS, signal }, checked);
+      // Catch-all: every error is rethrown.
       return restored.catch((error) => throwWithDiskProblem(error, store));
     };
     if (storeFiles(dir).length === 0 || existsSync(join(dir, RECOVERY_STAGING)))
@@ -177,10 +179,12 @@ export class DirectoryRestore {
       try {
         const report = await restore(store, signal);
         // The leader evicts after it has replied, but before it accepts another write. This write changes nothing.
-        await untilAborted(store.call('SET', randomUUID(), '', 'XX'), signal).catch(() => {});
+        await untilAborted(store.call('SET', randomUUID(), '', 'XX'), signal).catch(
+          (error) => signal.aborted || logBug(error),
+        );
         return report;
       } finally {
-        this.#noteEvictions((await evictedKeys().catch(() => before)) - before);
+        this.#noteEvictions(((await evictedKeys().catch(logBug)) ?? before) - before);
         if (isActive) this.outcome.notes.push(STOPPED_NOTE);
       }
     });

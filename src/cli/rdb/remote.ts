@@ -2,6 +2,7 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { rethrowBug } from '../../base/bugs.js';
 import { tagOf } from '../../base/error-tags.js';
 import { HoldfastError, ioError } from '../../base/errors.js';
 import { printable } from '../../base/printable.js';
@@ -79,6 +80,7 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
     tell(report);
     return report.refused === 0 && !local?.outcome.evicted ? 0 : 1;
   } catch (error) {
+    // Catch-all: every error is rethrown, and only an interruption is unwrapped.
     if (error instanceof RestoreError) tell(error.report, error);
     const failure = interruptionOf(error);
     const advice =
@@ -128,6 +130,7 @@ export async function rdbSaveCommand(path: string, options: SaveCommandOptions):
     printLine(json ? JSON.stringify(report, null, 2) : renderSave(report));
     return report.missingShards === undefined ? 0 : 1;
   } catch (error) {
+    // Catch-all: a bug is rethrown unchanged.
     throw asOfFile(interruptionOf(error));
   }
 }
@@ -145,6 +148,7 @@ async function usable(path: string): Promise<void> {
     await access(path, constants.R_OK);
     await readableTwice(path);
   } catch (cause) {
+    rethrowBug(cause);
     throw new FileError('IO', ioError(cause, path).message, { cause });
   }
 }

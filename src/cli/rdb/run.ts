@@ -1,6 +1,7 @@
 /** Common code of the commands for RDB files: progress, signals, and file errors. */
 
 import { basename } from 'node:path';
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { printableJson } from '../../base/printable.js';
 import { closePool, type Watched } from '../../rdb/index.js';
@@ -58,6 +59,7 @@ export function runTool<T>(
   return interruptibly(progress, (signal) =>
     work({ signal, onProgress: (done, total) => progress.show(done, total) }).catch((error) => {
       signal.throwIfAborted();
+      rethrowBug(error);
       throw asTrouble(error);
     }),
   );

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import type { ConsoleServer, ServeConsoleOptions } from '../../entries/console.js';
@@ -113,7 +114,7 @@ export class LoggedConsole {
     const { Access } = await import('../../console/access.js');
     await new Access(health, this.#user)
       .permissions()
-      .catch((error) => warn(`--console-user: ${messageOf(error)}`));
+      .catch((error) => rethrowBug(error) ?? warn(`--console-user: ${messageOf(error)}`));
   }
 
   async close(): Promise<void> {
@@ -126,6 +127,7 @@ export class LoggedConsole {
       this.#temporaryDir = mkdtempSync(join(tmpdir(), 'holdfast-console-'));
       return this.#temporaryDir;
     } catch (cause) {
+      rethrowBug(cause);
       const remedy = `set --console-token-file or ${SECRET_VARIABLES.consoleToken}`;
       throw new HoldfastError('IO', `cannot store a token for the console: ${messageOf(cause)}; ${remedy}`, {
         cause,

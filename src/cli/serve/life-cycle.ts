@@ -71,6 +71,7 @@ async function runPhases(phases: LifeCycle, ending: AbortController): Promise<ne
   try {
     await phases.ready(store);
   } catch (error) {
+    // Catch-all: it is rethrown below, after the store has closed.
     ending.abort(error);
   }
   if (!ending.signal.aborted) await once(ending.signal, 'abort');

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { formatAddress } from '../../net/address.js';
@@ -59,6 +60,7 @@ export class Monitoring {
     // A connection that cannot be accepted must not end the peer.
     this.#http.setTimeout(HTTP_IDLE_MS).on('error', () => {});
     await once(this.#http.listen(port, host), 'listening').catch((cause) => {
+      rethrowBug(cause);
       const text = `cannot listen for HTTP on ${formatAddress({ host, port })}: ${messageOf(cause)}`;
       throw new HoldfastError('IO', `${text}; change --http-port or --http-host`, { cause });
     });

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { logBug } from '../../base/bugs.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { SHELL } from '../../platform/processes.js';
 import type { StoreEvents } from '../../status/events.js';
@@ -102,9 +103,10 @@ export class Notifier {
       try {
         return await this.#send(notification, AbortSignal.any([signal, timeout]));
       } catch (error) {
+        // Catch-all: any error is logged as `notifyFailed`, and must not stop the peer.
         reason = timeout.aborted ? `no result within ${attemptMs} ms` : (codeOf(error) ?? messageOf(error));
       }
-      if (attempt + 1 < attempts) await sleep(pauseMs * 2 ** attempt, undefined, { signal }).catch(() => {});
+      if (attempt + 1 < attempts) await sleep(pauseMs * 2 ** attempt, undefined, { signal }).catch(logBug);
     }
     this.#failed(notification, signal.aborted ? 'the process is exiting' : reason);
   }

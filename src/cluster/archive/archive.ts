@@ -3,6 +3,7 @@
  * arguments and results are plain data, so that they can run on another thread (`thread.ts`).
  */
 import { randomBytes } from 'node:crypto';
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import type { ArchiveOrigin, RestorePoint } from '../../disk/archive-origin.js';
@@ -200,7 +201,7 @@ export class Archive {
    */
   async plan(judged?: Pick<ArchiveState, 'newest' | 'manifest'>): Promise<Plan | undefined> {
     const objects = await this.open();
-    if (judged !== undefined) await this.now().catch(adviseReadOnly);
+    if (judged !== undefined) await this.now().catch((error) => rethrowBug(error) ?? adviseReadOnly(error));
     const { timeline } = (await objects.newestTimeline()) ?? {};
     const present = timeline?.number ?? 0;
     const lost = await objects.lostTimeline(present);
@@ -361,7 +362,7 @@ export class Archive {
     // A bucket that denies deletions must not prevent a restore or a renewal of the lease. `checkStorage` reports it.
     await this.#storage
       .delete(all.filter((one) => one.number < number).map(({ name }) => name))
-      .catch(() => {});
+      .catch(rethrowBug);
     // If the put was delayed, another process may have used and deleted this number meanwhile, so success proves
     // nothing.
     return all.some((one) => one.number > number) ? 'overtaken' : 'stored';

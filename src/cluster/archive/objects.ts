@@ -1,5 +1,6 @@
 /** Stores and reads the objects of one archive, each with a checksum. Log objects are compressed. */
 import { crc32 } from 'node:zlib';
+import { rethrowBug } from '../../base/bugs.js';
 import { tagged, tagOf } from '../../base/error-tags.js';
 import { HoldfastError } from '../../base/errors.js';
 import type { Shape } from '../../base/json-shape.js';
@@ -234,6 +235,7 @@ export class Objects {
     const newest = all.at(-1);
     if (newest === undefined) return undefined;
     const timeline = await this.timeline(newest.number).catch((error) => {
+      rethrowBug(error);
       throw timelineError(error, all.length > 1);
     });
     return { timeline, storedAtMs: newest.beganAtMs };
@@ -269,7 +271,7 @@ export class Objects {
     const record = { ...timeline, archive: { format: FORMAT, id: this.id } };
     if (!(await this.putJson(names.timeline(timeline.number), record))) return false;
     // The timeline exists now, so the caller must not see a failure. The writer's upkeep retries the copy.
-    await this.renewTimeline(timeline.number, 0).catch(() => {});
+    await this.renewTimeline(timeline.number, 0).catch(rethrowBug);
     return true;
   }
 
@@ -300,7 +302,7 @@ export class Objects {
     try {
       // Retry once: a running cluster replaces its manifest periodically, which can happen between our listing and our
       // download, but not twice in a row.
-      return { manifest: await read().catch(read) };
+      return { manifest: await read().catch((error) => rethrowBug(error) ?? read()) };
     } catch (damage) {
       return unlessDamaged(damage) ?? { damage };
     }

@@ -1,4 +1,5 @@
 /** Tests what a restore needs from the storage, besides the backups (rule B1). */
+import { rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { folders } from './layout.js';
 import type { Objects } from './objects.js';
@@ -21,7 +22,7 @@ export async function probe({ storage, location }: Objects, id: string): Promise
     ? `${location} ignores If-None-Match, so two clusters could overwrite each other's backups. Use another server`
     : undefined;
   const stored = (await storage.list(folders.probes)).find((object) => object.name === name);
-  const deleteError = await storage.delete([name]).catch((error: unknown) => error);
+  const deleteError = await storage.delete([name]).catch((error: unknown) => rethrowBug(error) ?? error);
   if (stored === undefined)
     throw new HoldfastError('IO', `${location} does not list an object that it has just stored`);
   return { nowMs: stored.storedAtMs, refusal, deleteError };

@@ -169,7 +169,8 @@ export class Expiry {
     for (const log of all)
       if (log.kind === 'log' && !isOld(log))
         kept.push({ timeline: log.timeline, end: log.from, index: log.from.index });
-    kept.push(...this.#uploadersTips(all));
+    // Not a spread: a long log would overflow the stack.
+    for (const tip of this.#uploadersTips(all)) kept.push(tip);
     const needed = await this.#neededBy(history, kept);
     const isExpired = (object: StoredObject) => isOld(object) && !needed.has(object.name);
     for (const object of all) if (!isExpired(object)) this.#inUse.add(object.timeline);

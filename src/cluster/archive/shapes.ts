@@ -12,6 +12,7 @@ import {
   objectOf,
   oneOf,
   optional,
+  parseJson as parseJsonText,
   recordOf,
   type Shape,
   shapeOf,
@@ -110,12 +111,8 @@ export function parseJson<T>(
   content: Buffer,
   shape: Shape<T>,
 ): { readonly value: T } | { readonly reason: string } {
-  let value: unknown;
-  try {
-    value = JSON.parse(content.toString());
-  } catch {
-    return { reason: 'it is not valid JSON' };
-  }
+  const value: unknown = parseJsonText(content.toString());
+  if (value === undefined) return { reason: 'it is not valid JSON' };
   if (isDeeperThan(value, DEPTH_MAX)) return { reason: 'it is nested too deeply' };
   const path = shape(value);
   if (path === undefined) return { value: value as T };

@@ -3,6 +3,7 @@
  * shard worker for longer than a heartbeat can wait.
  */
 import type { Worker } from 'node:worker_threads';
+import { logBug } from '../../base/bugs.js';
 import { HoldfastError, storeClosed } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { ThreadLink } from '../../native/thread-link.js';
@@ -35,7 +36,7 @@ let preloaded: OpenArchive | undefined;
 export async function preloadArchive(options: CheckedBackupOptions): Promise<void> {
   const archive = newArchive(options);
   preloaded = archive;
-  await archive.load().catch(() => {});
+  await archive.load().catch(logBug);
 }
 
 /** Stops the thread of {@link preloadArchive} if it was never used. It would keep the shard worker alive. */
@@ -60,6 +61,7 @@ function newArchive(options: CheckedBackupOptions): OpenArchive & Pick<ArchiveTh
       workerData: options,
     });
     const link = ThreadLink.over<object, ArchiveThread>(worker, {});
+    // A bug fails its own call with `INTERNAL`. An uncaught error can come from the SDK, so it must not fault the store.
     worker.on('error', (cause: Error) => {
       running = undefined;
       const code = codeOf(cause) === 'ARCHIVE' ? 'ARCHIVE' : 'IO';

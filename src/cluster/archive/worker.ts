@@ -1,5 +1,6 @@
 /** The entry point of the thread that executes the calls of an archive. */
 import { parentPort, workerData } from 'node:worker_threads';
+import { rethrowBug } from '../../base/bugs.js';
 import { queueMicrotask } from '../../base/timers.js';
 import { ThreadLink } from '../../native/thread-link.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
@@ -14,6 +15,7 @@ let opening: Promise<Archive> | undefined;
 function open(): Promise<Archive> {
   opening ??= openStorage(options).then((storage) => new Archive(storage, options));
   return opening.catch((error: unknown) => {
+    rethrowBug(error);
     // Crash this thread, so that the next call gets a new one. A thread caches a failed import, even if the package was
     // missing or file descriptors ran out only briefly.
     queueMicrotask(() => {

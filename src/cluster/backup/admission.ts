@@ -4,6 +4,7 @@
  * unreachable, a restarted store serves anyway, unless its newly bootstrapped cluster has yet to get the write lease.
  */
 
+import { logBug } from '../../base/bugs.js';
 import { restoredEntryId } from '../../disk/archive-origin.js';
 import type { BootstrapRecord } from '../../disk/identity.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
@@ -147,7 +148,7 @@ export class Admission {
     // B10: an unreadable shard may have the last write, so the time is then unknown.
     const archivedMs = Math.max(
       0,
-      ...(await Promise.all(chains).catch(() => [])).map(({ untilMs = 0 }) => untilMs),
+      ...((await Promise.all(chains).catch(logBug)) ?? []).map(({ untilMs = 0 }) => untilMs),
     );
     return whyNotStarted(options, state, bootstrapped.bootstrap.clusterId, decision, { ownMs, archivedMs });
   }

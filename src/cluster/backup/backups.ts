@@ -10,6 +10,7 @@
 
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
+import { logBug } from '../../base/bugs.js';
 import { storeClosed } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
 import type { VersionRange } from '../../disk/entry-version.js';
@@ -21,6 +22,7 @@ import type { EntryId, MemberId, Milliseconds } from '../../raft/types.js';
 import { archiveError } from '../archive/objects.js';
 import type { OpenArchive } from '../archive/thread.js';
 import { type Clock, repeat } from '../clock.js';
+import { failureOf } from '../failure.js';
 import type { ArchiveWait, BackupReport, Bootstrapped, Failure, WorkerEvent } from '../protocol.js';
 import type { RollCallArchive } from '../roll-call/roll-call.js';
 import type { Network } from '../transport.js';
@@ -123,6 +125,7 @@ export class Backups {
       writer: { name: self.name, intervalMs: options.intervalMs, runId: deps.runId, directoryId },
       peers: this.#peers,
       onChange,
+      onBug: (bug: unknown) => (this.#ending.signal.aborted ? logBug(bug) : deps.fault(failureOf(bug))),
     };
     const ownership = new Ownership({
       ...shared,

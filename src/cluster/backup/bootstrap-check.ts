@@ -22,7 +22,7 @@ import type { RollCallArchive } from '../roll-call/roll-call.js';
 import type { Network } from '../transport.js';
 import type { Ownership } from './ownership.js';
 import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
-import { needsOperator, Task } from './task.js';
+import { needsOperator, Task, type TaskDeps } from './task.js';
 
 /** How long a reply from the archive is cached. A pending bootstrap or election asks several times a second. */
 const FRESH_MS = 5_000;
@@ -46,7 +46,7 @@ interface Floor {
 }
 
 /** Dependencies of a {@link BootstrapCheck}. */
-export interface BootstrapCheckDeps {
+export interface BootstrapCheckDeps extends TaskDeps {
   readonly archive: ArchiveCalls;
   readonly options: CheckedBackupOptions;
   readonly settings: Pick<WorkerSettings, 'shards' | 'limits'>;
@@ -55,7 +55,6 @@ export interface BootstrapCheckDeps {
   readonly network: Pick<Network, 'bootstrap'>;
   readonly peers: BackupPeers;
   readonly ownership: Pick<Ownership, 'archiveId' | 'failure' | 'state' | 'verdict' | 'watch' | 'invalidate'>;
-  readonly onChange: () => void;
   /** Faults the store. With `isOutdated`, a process that is still opening discards its cluster and starts again. */
   readonly fail: (failure: Failure, isOutdated?: boolean) => void;
 }
@@ -81,7 +80,7 @@ export class BootstrapCheck implements RollCallArchive {
   }
 
   #newTask(): Task {
-    return new Task(this.#deps.clock, this.#deps.options.intervalMs, this.#deps.onChange);
+    return new Task(this.#deps.clock, this.#deps);
   }
 
   /** Why the bootstrap is waiting. Undefined unless {@link mayBootstrap} was called recently. */

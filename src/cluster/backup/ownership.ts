@@ -1,5 +1,6 @@
 /** Polls the archive's exclusive write lease, and acquires it when `judge` allows that (rule B4). */
 
+import { rethrowBug } from '../../base/bugs.js';
 import type { VersionRange } from '../../disk/entry-version.js';
 import type { BootstrapRecord } from '../../disk/identity.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
@@ -21,7 +22,7 @@ import type { Failure } from '../protocol.js';
 import type { Network } from '../transport.js';
 import { whyNotBegun, whyNotShared, whyNotWriter } from './ownership-messages.js';
 import type { BackupPeers } from './peers.js';
-import { Task } from './task.js';
+import { Task, type TaskDeps } from './task.js';
 import { WriterWatch } from './writer-watch.js';
 
 /** How often a process without the write lease polls the archive at first. Doubles up to `backup.intervalMs`. */
@@ -49,7 +50,7 @@ export interface OwnShards {
 }
 
 /** Dependencies of an {@link Ownership}. */
-export interface OwnershipDeps {
+export interface OwnershipDeps extends TaskDeps {
   readonly archive: ArchiveCalls;
   readonly options: CheckedBackupOptions;
   /** How this process identifies itself in the archive. */
@@ -65,7 +66,6 @@ export interface OwnershipDeps {
    * an unmounted volume.
    */
   readonly onEmpty: () => void;
-  readonly onChange: () => void;
 }
 
 /** Tracks which cluster holds the archive's exclusive write lease, and acquires it when this process may. */
@@ -87,7 +87,7 @@ export class Ownership {
 
   constructor(deps: OwnershipDeps) {
     this.#deps = deps;
-    this.#task = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
+    this.#task = new Task(deps.clock, deps);
     this.watch = new WriterWatch(deps.clock);
   }
 
@@ -248,7 +248,7 @@ export class Ownership {
     if (!isWaiting || !this.watch.needsClock || options.readOnly) return;
     // V5: `open()` is about to reject with `VERSION`, which would interrupt the probe and leave its object behind.
     if ((state.newest?.version ?? 0) > this.#deps.versions.newest) return;
-    this.watch.setClock(await archive.now().catch(() => undefined));
+    this.watch.setClock(await archive.now().catch(rethrowBug));
     this.#judge();
   }
 

@@ -1,5 +1,6 @@
 /** Rebuilds the state of one shard from the objects of an archive: a snapshot, and the entries after it. */
 
+import { rethrowBug } from '../../base/bugs.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { viewOf } from '../../disk/byte-cursor.js';
@@ -140,7 +141,7 @@ export class Replay {
       const object = this.#objects[this.#requested++];
       if (object === undefined) break;
       const content = this.#deps.get(object.name);
-      // Avoid an unhandled rejection: a prefetch is awaited only when its turn comes, and the replay may fail first.
+      // Catch-all: a prefetch is awaited when its turn comes, but the replay may fail first.
       content.catch(() => {});
       this.#ahead.push({ bytes: object.bytes, content });
     }
@@ -163,6 +164,7 @@ export class Replay {
         new SnapshotStore({ clusterId: logId, shard }, undefined, io).stateOf(name, aux, end),
       );
     } catch (error) {
+      rethrowBug(error);
       // Report `CORRUPT` as `ARCHIVE`. Otherwise `open()` would treat the local directory as damaged and try to repair
       // it.
       throw damagedSnapshot(snapshot, codeOf(error) === 'CORRUPT' ? archiveDamage(messageOf(error)) : error);

@@ -1,5 +1,6 @@
 /** Restores a new cluster's shards from the archive on its initial voters, before the shards open (rule B7). */
 
+import { logBug, rethrowBug } from '../../base/bugs.js';
 import { tagged, tagOf } from '../../base/error-tags.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
@@ -150,6 +151,7 @@ export class Restore {
     try {
       return await this.#load(empty, restored);
     } catch (error) {
+      rethrowBug(error);
       this.#deps.signal.throwIfAborted();
       if (!hasLeader() && empty.bootstrap.members.length > 1) await this.#pause(LISTEN_MS);
       if (!hasLeader()) throw refusalOf(error, shard);
@@ -204,10 +206,7 @@ export class Restore {
       )
         continue;
       const steps = calls.stepsTo(bootstrap.origin?.archiveId ?? '', later, point);
-      this.#stepsAhead.set(
-        point,
-        steps.catch(() => undefined),
-      );
+      this.#stepsAhead.set(point, steps.catch(logBug));
     }
   }
 

@@ -1,5 +1,6 @@
 /** Streams a snapshot of a shard to the archive, without a file and without a second copy in memory (rule B2). */
 
+import { logBug, rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { codeOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
@@ -42,7 +43,7 @@ export class SnapshotUpload {
   #taken: Taken | undefined;
   #isCancelled = false;
   #isEncoded = false;
-  /** The upload of each part that {@link discard} would delete, by its name. */
+  /** The upload of each part that {@link discard} would delete, by its name. These promises never reject. */
   readonly #puts = new Map<string, Promise<void>>();
   /** When the upload of the newest stored part started: a lower bound on when the archive last received a part. */
   #renewedAtMs: Milliseconds | undefined;
@@ -80,8 +81,8 @@ export class SnapshotUpload {
   async discard(): Promise<void> {
     const puts = new Map(this.#puts);
     this.#puts.clear();
-    await Promise.allSettled(puts.values());
-    if (puts.size > 0) await this.#deps.discard([...puts.keys()]).catch(() => {});
+    await Promise.all(puts.values());
+    if (puts.size > 0) await this.#deps.discard([...puts.keys()]).catch(logBug);
   }
 
   /**
@@ -107,8 +108,8 @@ export class SnapshotUpload {
         if (this.#isCancelled) return undefined;
         const name = this.#deps.nameOfPart(id, parts++);
         const put = this.#putPart(name, part);
-        put.catch(() => {});
-        this.#puts.set(name, put);
+        // After a cancellation or another failure, nothing else awaits this put.
+        this.#puts.set(name, put.catch(logBug));
         inFlight.push(put);
         sizeBytes += part.length;
       }
@@ -119,7 +120,7 @@ export class SnapshotUpload {
       const { entryId: end, wallMs, endCrc, version } = taken;
       return { end, wallMs, endCrc, id, parts, sizeBytes, version };
     } catch (error) {
-      if (this.#isCancelled) return undefined;
+      if (this.#isCancelled) return rethrowBug(error);
       throw error;
     } finally {
       await taken.stream.close();

@@ -1,3 +1,4 @@
+import { isBug } from '../../base/bugs.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -15,22 +16,28 @@ export function needsOperator(
   return LASTING_CODES.some((code) => code === failure?.code);
 }
 
-/** Runs archive work one call at a time, with a delay after a failure. Failures are recorded, never thrown. */
+/** Dependencies of a {@link Task}. */
+export interface TaskDeps {
+  readonly options: { readonly intervalMs: Milliseconds };
+  /** Called after each run, so that the next step can start. */
+  readonly onChange: () => void;
+  /** Faults the store. */
+  readonly onBug: (bug: unknown) => void;
+}
+
+/** Runs archive work one call at a time, with a delay after a failure. Failures are recorded, and a bug ends the task. */
 export class Task {
   readonly #clock: Pick<Clock, 'now'>;
-  readonly #intervalMs: Milliseconds;
-  readonly #onEnd: () => void;
+  readonly #deps: TaskDeps;
   #isRunning = false;
   /** When the current run, or the current series of failed runs, started. */
   #sinceMs: Milliseconds = 0;
   #retryAtMs: Milliseconds = 0;
   #failure: Failure | undefined;
 
-  /** @param onEnd - Called after each run. */
-  constructor(clock: Pick<Clock, 'now'>, intervalMs: Milliseconds, onEnd: () => void) {
+  constructor(clock: Pick<Clock, 'now'>, deps: TaskDeps) {
     this.#clock = clock;
-    this.#intervalMs = intervalMs;
-    this.#onEnd = onEnd;
+    this.#deps = deps;
   }
 
   get isRunning(): boolean {
@@ -44,7 +51,7 @@ export class Task {
 
   /** The failure to report to the operator. `IO` errors are suppressed until they have lasted for one interval. */
   get problem(): Failure | undefined {
-    const isLasting = this.#clock.now() - this.#sinceMs >= this.#intervalMs;
+    const isLasting = this.#clock.now() - this.#sinceMs >= this.#deps.options.intervalMs;
     return this.#failure?.code !== 'IO' || isLasting ? this.#failure : undefined;
   }
 
@@ -61,13 +68,14 @@ export class Task {
       await work();
       this.#failure = undefined;
     } catch (error) {
+      if (isBug(error)) return this.#deps.onBug(error);
       this.#failure = {
         code: LASTING_CODES.find((code) => code === codeOf(error)) ?? 'IO',
         message: messageOf(error),
       };
-      this.#retryAtMs = this.#clock.now() + Math.min(this.#intervalMs / 2, RETRY_MS_MAX);
+      this.#retryAtMs = this.#clock.now() + Math.min(this.#deps.options.intervalMs / 2, RETRY_MS_MAX);
     }
     this.#isRunning = false;
-    this.#onEnd();
+    this.#deps.onChange();
   }
 }

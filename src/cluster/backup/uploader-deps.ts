@@ -1,12 +1,13 @@
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { ArchiveCalls, Sample } from '../archive/archive.js';
+import type { TaskDeps } from './task.js';
 
 /** The kinds of upload that are expensive in memory or time, so that a process limits their concurrency. */
 export type Heavy = 'snapshot' | 'largeLog';
 
 /** What all shards of a process share. */
-export interface UploaderDeps {
+export interface UploaderDeps extends TaskDeps {
   readonly archive: ArchiveCalls;
   readonly options: CheckedBackupOptions;
   /** Whether the process can afford one more upload of this kind now. */
@@ -19,6 +20,4 @@ export interface UploaderDeps {
   readonly audit: Omit<Sample, 'seed'> & { readonly everyMs: Milliseconds };
   /** Called when the archive has entries that this shard has lost. */
   readonly onFork: (message: string) => void;
-  /** Called when an upload has finished, so that the next step can start. */
-  readonly onChange: () => void;
 }

@@ -295,7 +295,7 @@ export class Uploader {
     const { term } = driver.raft;
     if (!isResponsible || this.#chain?.target !== target || this.#chain?.term !== term) void this.stop();
     if (!isResponsible || target === undefined) return;
-    const task = () => new Task(clock, this.#deps.options.intervalMs, this.#deps.onChange);
+    const task = () => new Task(clock, this.#deps);
     this.#chain ??= { target, term, links: task(), parts: task(), audits: task(), snapshots: 0 };
     this.#continue(this.#chain);
   }

@@ -1,6 +1,7 @@
 /** The uploads of all shards of a process, the manifests of its cluster, and the retention. */
 
 import { isDeepStrictEqual } from 'node:util';
+import { logBug } from '../../base/bugs.js';
 import type { LogHistory } from '../../disk/log-history.js';
 import type { ShardId } from '../../engine/router.js';
 import type { LogIndex, Milliseconds, Term } from '../../raft/types.js';
@@ -87,8 +88,8 @@ export class Uploads implements OwnShards {
   constructor(deps: UploadsDeps) {
     this.#deps = deps;
     this.#ledAtMs = deps.clock.now();
-    this.#manifest = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
-    this.#pruning = new Task(deps.clock, deps.options.intervalMs, deps.onChange);
+    this.#manifest = new Task(deps.clock, deps);
+    this.#pruning = new Task(deps.clock, deps);
     this.#retentionClock = new RetentionClock(deps.clock);
   }
 
@@ -270,12 +271,12 @@ export class Uploads implements OwnShards {
     if (target === undefined) return;
     // Another closing peer can win the same manifest number. Each peer wins only once, so this loop terminates.
     for (let result: ManifestResult | undefined = 'overtaken'; result === 'overtaken'; )
-      result = await this.#putManifest(target, true).catch(() => undefined);
+      result = await this.#putManifest(target, true).catch(logBug);
     // B11: a store that only ever runs for seconds never reaches its periodic upkeep.
     await archive
       .time(target)
       .then((nowMs) => archive.renew(target, options.retentionMs, nowMs))
-      .catch(() => {});
+      .catch(logBug);
   }
 
   /** Resolves when no snapshot uses a keyspace any more. */

@@ -4,6 +4,7 @@
  * does to named peers.
  */
 import { isIPv6 } from 'node:net';
+import { isBug } from '../../base/bugs.js';
 import type { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
@@ -18,7 +19,13 @@ import { memberIdOf } from '../../raft/configuration.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { type Clock, processClock, repeat } from '../clock.js';
 import { type AddressReader, checkAddresses, EmptyListError } from './addresses.js';
-import type { Connected, FoundProcess, ListAnswer, PeerList } from './peer-list.js';
+import {
+  type Connected,
+  type FoundProcess,
+  isProbeBug,
+  type ListAnswer,
+  type PeerList,
+} from './peer-list.js';
 
 /** What a {@link DiscoveredList} needs from its process. */
 export interface DiscoveryDeps {
@@ -36,6 +43,8 @@ export interface DiscoveryDeps {
   onChange(): void;
   /** Called for every probe that is refused, for example because of a wrong secret. */
   onRefused(error: HoldfastError): void;
+  /** Faults the store. */
+  onBug(bug: unknown): void;
   /** Overrides for the simulator: the clock, and the probe handshake. */
   readonly clock?: Pick<Clock, 'now' | 'after'>;
   readonly probe?: (address: string) => Promise<Hello>;
@@ -200,6 +209,7 @@ export class DiscoveredList implements PeerList {
     try {
       this.#accept({ addresses: checkAddresses(await this.#reader.read(question.signal)), askedAtMs });
     } catch (error) {
+      if (isBug(error)) this.#deps.onBug(error);
       const reason = question.signal.aborted ? `no answer within ${answerMs} ms` : messageOf(error);
       this.problem = `cannot get the peers from ${this.#reader.label}: ${reason}`;
       this.isEmpty = error instanceof EmptyListError;
@@ -258,6 +268,7 @@ export class DiscoveredList implements PeerList {
       const hello = await probeAddress(this.#deps, address, signal, listed.lookup);
       if (!signal.aborted) this.#found(listed, hello);
     } catch (error) {
+      if (isProbeBug(error)) this.#deps.onBug(error);
       // Forget the process that was here. It may have moved and reconnected from elsewhere, and must not be mistaken
       // for the unknown process that has this address now.
       listed.process = undefined;

@@ -9,6 +9,7 @@
 import { Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
+import { HoldfastError } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { formatAddress } from '../../net/address.js';
 import type { PeerSource } from '../../options/discovery.js';
@@ -72,7 +73,7 @@ function partialAnswer(cause: unknown): Error {
     : ['resolve4', "ip + ':7600'"];
   const example = `async () => (await dns.promises.${resolve}(name)).map((ip) => ${address})`;
   const advice = `If the name server always fails this query, repair it, or pass a function as peers that uses only the other address family, such as ${example}`;
-  return new Error(`${problem}. ${advice}`, { cause });
+  return new HoldfastError('IO', `${problem}. ${advice}`, { cause });
 }
 
 /** Returns the words of each line of a file, without comments. A missing file has none. */
@@ -123,7 +124,10 @@ class Lookup {
   async service(name: string): Promise<string[]> {
     const targets = await this.#search(name, (full) => [this.#resolver.resolveSrv(full)]);
     if (targets.length > ADDRESSES_MAX)
-      throw new RangeError(`it has ${targets.length} targets, but at most ${ADDRESSES_MAX} are allowed`);
+      throw new HoldfastError(
+        'IO',
+        `it has ${targets.length} targets, but at most ${ADDRESSES_MAX} are allowed`,
+      );
     return (await Promise.all(targets.map((target) => this.host(`${target.name}.`, target.port)))).flat();
   }
 
@@ -135,6 +139,7 @@ class Lookup {
   async #search<T>(name: string, queries: (full: string) => Promise<T[]>[]): Promise<T[]> {
     let refusal: unknown;
     for (const full of this.#fullNames(name)) {
+      // Catch-all: only the resolver runs here, and its errors are examined below.
       const results = await Promise.allSettled(queries(full));
       const records = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
       const errors = results.flatMap((result) =>

@@ -4,7 +4,7 @@
  */
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { withoutCredentials } from '../../base/errors.js';
+import { HoldfastError, withoutCredentials } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { untilAborted } from '../../base/wait.js';
 import { ThreadLink } from '../../native/thread-link.js';
@@ -47,11 +47,13 @@ async function replyOf(listPeers: ListPeers, signal: AbortSignal): Promise<Reply
   try {
     return { addresses: checkAddresses(await listPeers(signal)) };
   } catch (error) {
+    // Catch-all: the application's function can throw anything.
     try {
       // Pass an empty list on. The worker rejects it with its own `EmptyListError`, distinct from a failure.
       if (error instanceof EmptyListError) return { addresses: [] };
-      return { problem: withoutCredentials(messageOf(error)).slice(0, PROBLEM_LENGTH_MAX) };
+      return { problem: withoutCredentials(String(messageOf(error))).slice(0, PROBLEM_LENGTH_MAX) };
     } catch {
+      // Catch-all: printing the value runs the application's code too.
       return { problem: 'it threw a value that cannot be printed' };
     }
   }
@@ -68,13 +70,14 @@ export function functionReader(port: MessagePort): AddressReader {
       // from piling up while the application's thread is blocked.
       await untilAborted(previous, signal);
       const asking = link.call('ask');
+      // Catch-all: the same promise is awaited below.
       previous = asking.catch(() => {});
       const reply = await untilAborted(asking, signal).catch((error) => {
         link.tell('cancel');
         throw error;
       });
       if ('addresses' in reply) return reply.addresses;
-      throw new Error(reply.problem);
+      throw new HoldfastError('IO', reply.problem);
     },
     close: () => port.close(),
   };

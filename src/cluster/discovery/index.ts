@@ -19,6 +19,7 @@ export function peerListOf(
   return new FixedList(peers, self, deps.clock ?? processClock, {
     probe: (address, signal) => probeAddress(deps, address, signal, lookups.get(address)),
     onChange: () => deps.onChange(),
+    onBug: (bug) => deps.onBug(bug),
   });
 }
 

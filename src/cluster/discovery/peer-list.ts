@@ -5,6 +5,8 @@
  * complete, only listed processes become voters.
  */
 
+import { isBug } from '../../base/bugs.js';
+import { HoldfastError } from '../../base/errors.js';
 import { limits } from '../../base/limits.js';
 import type { Hello } from '../../net/handshake.js';
 import type { LinkPeer, LinkTarget } from '../../net/link-targets.js';
@@ -56,6 +58,13 @@ export type Connected = LinkPeer & { readonly id: MemberId; readonly runId: stri
 export interface Prober {
   probe(address: string, signal: AbortSignal): Promise<Pick<Hello, 'runId'>>;
   onChange(): void;
+  /** Faults the store. */
+  onBug(bug: unknown): void;
+}
+
+/** Whether a probe has hit a bug. No `HoldfastError` counts, because any process at a listed address can provoke one. */
+export function isProbeBug(error: unknown): boolean {
+  return !(error instanceof HoldfastError) && isBug(error);
 }
 
 /** The check whether a listed address leads to a process that advertises another one. */
@@ -132,7 +141,10 @@ export class FixedList implements PeerList {
     if (this.#prober === undefined || (last && this.#clock.now() < (last.retryAtMs ?? Infinity))) return;
     const check: AliasCheck = { address, abort: new AbortController(), ...(last && { retryAtMs: Infinity }) };
     this.#checks.set(runId, check);
-    const hello = await this.#prober.probe(address, check.abort.signal).catch(() => undefined);
+    const hello = await this.#prober.probe(address, check.abort.signal).catch((error) => {
+      if (isProbeBug(error)) this.#prober?.onBug(error);
+      return undefined;
+    });
     const nowMs = this.#clock.now();
     check.retryAtMs = hello === undefined ? nowMs + limits.linkRefusedRetryMs : Infinity;
     if (hello?.runId === runId) check.found = { id, sinceMs: nowMs, startedAtMs: nowMs };

@@ -68,6 +68,7 @@ export class ListedPeers {
       isUrgent: () => this.isUrgent,
       onChange: () => this.#listChanged(),
       onRefused: (error) => run.reportRefusal(undefined, error),
+      onBug: (bug) => run.fail(bug),
     });
     this.rollCall = new RollCall({
       self: run.self.id,

@@ -124,6 +124,7 @@ export class RdbReading<K> implements AsyncIterable<K> {
   /** A finished stream closes only after another read. The result is kept for `rest`. */
   #lookBehind({ chunks }: OpenSource): void {
     this.#next = chunks.next();
+    // Catch-all: `rest` awaits the same promise.
     this.#next.catch(() => {});
   }
 

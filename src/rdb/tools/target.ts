@@ -1,6 +1,7 @@
 /** Opens the targets of RDB files. */
 import { open } from 'node:fs/promises';
 import type { Writable } from 'node:stream';
+import { logBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { writerWithHeadroom } from '../../disk/log-headroom.js';
 import { NewFile, ofFile } from '../../platform/new-file.js';
@@ -52,7 +53,7 @@ export async function openNewFile(path: string, signal: AbortSignal | undefined)
     },
     async discard() {
       // The caller receives the original error, not one of these calls.
-      await file.close().catch(() => {});
+      await file.close().catch(logBug);
       await created.remove();
     },
   };

@@ -73,7 +73,7 @@ export async function convertFrom(
       const written = buffer.subarray(0, count);
       await writing;
       writing = target.write(target.keeps ? Uint8Array.from(written) : written);
-      // Awaited after the next buffer was filled, which may fail first.
+      // Catch-all: it is awaited after the next buffer was filled, which may fail first.
       writing.catch(() => {});
       buffers.reverse();
     }
@@ -86,6 +86,7 @@ export async function convertFrom(
     await target.write(last);
     await target.commit();
   } catch (error) {
+    // Catch-all: the application's stream can throw anything, and the caller gets the first error.
     await writing.catch(() => {});
     await target.discard();
     throw error;

@@ -111,6 +111,9 @@ export class MemoryArchive {
   readonly snapshotsAtMs: number[] = [];
   /** How far the wall clock of the peers is ahead of the storage. */
   wallAheadMs = 0;
+  onBug: (bug: unknown) => void = (bug) => {
+    throw bug;
+  };
   objects!: Objects;
   timeline!: Timeline;
   uploads!: Uploads;
@@ -154,7 +157,11 @@ export class MemoryArchive {
       beginsWithSnapshots: own !== undefined,
       invalidate() {},
     };
-    const callbacks = { onFork: () => {}, onChange: () => uploads.tick() };
+    const callbacks = {
+      onFork: () => {},
+      onChange: () => uploads.tick(),
+      onBug: (bug: unknown) => this.onBug(bug),
+    };
     const { archive, clock } = this;
     const uploads: Uploads = new Uploads({
       archive,

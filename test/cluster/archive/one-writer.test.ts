@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { rethrowBug } from '../../../src/base/bugs.js';
 import { HoldfastError } from '../../../src/base/errors.js';
 import { Archive, type NewManifest } from '../../../src/cluster/archive/archive.js';
 import { folders, NO_ENTRY, type Timeline } from '../../../src/cluster/archive/layout.js';
@@ -180,6 +181,7 @@ it('a process waiting for the writer polls once per interval, and writes one pro
     peers: new BackupPeers(network),
     shards: () => undefined,
     onEmpty() {},
+    onBug: rethrowBug,
     onChange: () => ended(),
   });
   const read = archive.readState.bind(archive);

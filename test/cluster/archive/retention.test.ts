@@ -31,17 +31,47 @@ async function historyMs({ objects, storage, timeline }: MemoryArchive): Promise
 }
 
 /** Returns the `Backups` of the only voter, with the uploads of `memory`. */
-function backupsOf({ archive, uploads, clock }: MemoryArchive, network: object): Backups {
+function backupsOf(
+  { archive, uploads, clock }: MemoryArchive,
+  network: object,
+  fault?: BackupsDeps['fault'],
+): Backups {
   const backups = new Backups({
     settings: { backup: OPTIONS, peerKind: 'member', shards: 1, self: { name: 'a' } },
     clock,
     network,
     openArchive: () => ({ calls: archive, close: async () => {} }),
     emit() {},
+    fault,
     guard: (work: () => void) => work(),
   } as unknown as BackupsDeps);
   return Object.assign(backups, { uploads });
 }
+
+describe('a bug', () => {
+  const bug = new TypeError('planted');
+  it.each(['put', 'putManifest', 'prune', 'chain'] as const)(
+    'in %s is reported, and not retried',
+    async (name) => {
+      const memory = await started(1);
+      const bugs: unknown[] = [];
+      memory.onBug = (error) => bugs.push(error);
+      Object.assign(memory.archive, { [name]: () => Promise.reject(bug) });
+      await memory.work(DAY_MS / 4);
+      expect(bugs[0]).toBe(bug);
+      expect(memory.uploads.status().error).toBeUndefined();
+    },
+  );
+
+  it('in the poll of the write lease faults the store', async () => {
+    const memory = await started(1);
+    const faults: unknown[] = [];
+    memory.archive.readState = () => Promise.reject(bug);
+    const backups = backupsOf(memory, { connected: new Map() }, (failure) => faults.push(failure));
+    backups.beginClose();
+    await expect.poll(() => faults).toEqual([{ code: 'FAULTED', message: 'internal error: planted' }]);
+  });
+});
 
 describe('retention', () => {
   it('keeps the previous timeline until the current one has a snapshot of every shard', async () => {

@@ -1,11 +1,15 @@
 /** How `open()` and `close()` behave with a bucket on a real S3 server. */
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { cpSync, symlinkSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join, resolve } from 'node:path';
 import { inspect, promisify } from 'node:util';
 import { type BackupOptions, type OpenOptions, open, type Store } from 'holdfast';
-import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import { openProxy } from '../../net/proxies.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { IS_LONG, repetitions } from '../../support/effort.js';
@@ -41,6 +45,20 @@ test('a missing SDK rejects open(), even for a store with data', LONG, async () 
   );
   expect((await run(program, copy.path)).split('\n')).toEqual([refusal, refusal]);
 });
+
+test.each(['<Message><a>1</a></Message>', '<Code>a</Code><Code><toString/></Code>'])(
+  'an error reply with %s does not count as a bug',
+  async (fields) => {
+    for (const [name, value] of Object.entries(S3_ENV)) vi.stubEnv(name, value);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await using server = createServer((_, reply) => reply.writeHead(400).end(`<Error>${fields}</Error>`));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const storage = await openStorage({ archive: 's3://backups', endpoint });
+    onTestFinished(() => storage.close());
+    await expect(storage.list('timelines/')).rejects.toMatchObject({ code: 'ARCHIVE' });
+  },
+);
 
 describe.skipIf(!hasS3())('a store with a SeaweedFS bucket', LONG, () => {
   let server: S3Server;

@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { rethrowBug } from '../../../src/base/bugs.js';
 import { HoldfastError } from '../../../src/base/errors.js';
 import { Archive } from '../../../src/cluster/archive/archive.js';
 import { folders, NO_ENTRY, names } from '../../../src/cluster/archive/layout.js';
@@ -50,6 +51,7 @@ async function survivor(to: string, recoveries = 0) {
     clock,
     network,
     peers: new BackupPeers({ connected: new Map(), members: undefined, bootstrap: present }),
+    onBug: rethrowBug,
     ownership: {
       archiveId,
       failure: undefined,

@@ -4,6 +4,7 @@ import { createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { rethrowBug } from '../../../src/base/bugs.js';
 import type { HoldfastError } from '../../../src/base/errors.js';
 import { processClock } from '../../../src/cluster/clock.js';
 import {
@@ -33,6 +34,7 @@ const DEPS: DiscoveryDeps = {
   isUrgent: () => false,
   onChange() {},
   onRefused() {},
+  onBug: rethrowBug,
 };
 
 function listOf(listPeers: ListPeers, deps: Partial<DiscoveryDeps> = {}, pace: Partial<Pace> = {}) {
@@ -114,6 +116,22 @@ describe('the list result', () => {
     expect(calls).toBe(1);
     isUrgent = true;
     await until(() => calls > 2);
+  });
+});
+
+describe('a bug', () => {
+  const bug = new TypeError('planted');
+  const read = async () => ['127.0.0.1:1'];
+  test.each([
+    ['in a lookup', { read: () => Promise.reject(bug) }, {}],
+    ['in a probe', { read }, { probe: () => Promise.reject(bug) }],
+  ])('%s faults the store', async (_, reader, deps) => {
+    const bugs: unknown[] = [];
+    const onBug = (error: unknown) => bugs.push(error);
+    const list = new DiscoveredList({ label: 'peers', ...reader }, { ...DEPS, ...deps, onBug }, PACE);
+    onTestFinished(() => list.close());
+    list.start();
+    await expect.poll(() => bugs[0]).toBe(bug);
   });
 });
 

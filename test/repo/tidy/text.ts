@@ -55,7 +55,6 @@ const UNCODED: Readonly<Record<string, string>> = {
   'src/base/': 'imitates errors of the system, which have a code',
   'src/testing/network/socket.ts': 'imitates errors of the system, which have a code',
   'src/disk/byte-cursor.ts': 'a broken invariant faults the store',
-  'src/cluster/discovery/': 'the message becomes the reason of a wait',
   'src/net/tls.ts': 'becomes `TLS`',
   'src/base/limits.ts': 'fails at the import, so in every test',
   'src/resp-server/reference/': 'fails at the import, so in every test',

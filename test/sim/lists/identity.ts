@@ -1,5 +1,6 @@
 /** Scenarios for the rules of identity (I5, I6 and I9): reused addresses, copied directories and killed pods. */
 import { readdirSync } from 'node:fs';
+import { HoldfastError } from '../../../src/base/errors.js';
 import { limits } from '../../../src/base/limits.js';
 import { lostName } from '../../../src/disk/lost-files.js';
 import { check } from '../checkers/violation.js';
@@ -19,7 +20,7 @@ function delayNextProbe({ process }: Peer, fails: boolean): void {
   link.probe = async (address) => {
     link.probe = probe;
     await new Promise<void>((resolve) => process?.after(limits.linkHandshakeMs, 'io', resolve));
-    if (fails) throw new Error('the probe has timed out');
+    if (fails) throw new HoldfastError('IO', 'the probe has timed out');
     return probe(address);
   };
 }

@@ -1,4 +1,5 @@
 /** The addresses that a platform gives to its processes, and the late answers of its DNS. */
+import { HoldfastError } from '../../../src/base/errors.js';
 import type { AddressReader } from '../../../src/cluster/discovery/addresses.js';
 import { formatAddress, splitAddress } from '../../../src/net/address.js';
 import type { Peer } from '../peer.js';
@@ -126,7 +127,7 @@ export class NameServer {
           : this.visibleTo(peer, this.#addressesAt(this.#answeredAsOfMs(peer, cache)));
         process.after(this.latencyMs + random.around(swarm.network.delayMs), 'io', () => {
           this.#world.trace(() => `${peer.id} reads the list: ${addresses.join(' ')}`);
-          if (fails && random.chance(0.5)) reject(new Error('the name server fails'));
+          if (fails && random.chance(0.5)) reject(new HoldfastError('IO', 'the name server fails'));
           else resolve(addresses);
         });
       });

@@ -1,6 +1,7 @@
 /** File operations for a directory in which someone else may have placed links, pipes, devices or huge files. */
 import { lstat, open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { rethrowBug } from '../../../base/bugs.js';
 import { isError } from '../../../base/kinds.js';
 import {
   type PinnedDirectory,
@@ -74,6 +75,7 @@ export async function withPinnedPaths<T>(
     }
     return await work(inLast(parts.at(-1)), folders.toReversed());
   } catch (error) {
+    rethrowBug(error);
     throw withRealPaths(error, realPaths);
   } finally {
     for (const folder of folders) await folder.close();

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import type { Dirent, Stats } from 'node:fs';
 import { link, lstat, opendir, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { logBug, rethrowBug } from '../../../base/bugs.js';
 import { HoldfastError } from '../../../base/errors.js';
 import { codeOf, isError, messageOf } from '../../../base/kinds.js';
 import { Headroom } from '../../../disk/log-headroom.js';
@@ -89,7 +90,7 @@ export class DirectoryStorage implements ObjectStorage {
         await syncFolder(this.#root);
         return isEqual;
       } finally {
-        await unlink(temporary).catch(() => {});
+        await unlink(temporary).catch(logBug);
       }
     });
   }
@@ -201,8 +202,9 @@ export class DirectoryStorage implements ObjectStorage {
       await unlinkOpenFile(path, this.#temporaryPath());
       try {
         for (const { entry } of folders) await rmdir(entry);
-      } catch {
+      } catch (error) {
         // The folder has other objects, or another process has removed it.
+        rethrowBug(error);
       }
     });
   }
@@ -239,8 +241,9 @@ export class DirectoryStorage implements ObjectStorage {
       const path = join(this.#root, name);
       try {
         if ((await lstat(path)).mtimeMs < nowMs - TEMPORARY_AGE_MS_MAX) await unlink(path);
-      } catch {
+      } catch (error) {
         // Another process has removed the file, or it belongs to another user. Neither prevents the put.
+        rethrowBug(error);
       }
     }
   }
@@ -268,6 +271,7 @@ export class DirectoryStorage implements ObjectStorage {
       try {
         return await retryWhileBusy(() => work(call), call.signal);
       } catch (error) {
+        rethrowBug(error);
         throw await this.#explain(action, error);
       } finally {
         // Release the thread only now: the system call kept it busy even if the request timed out earlier.
@@ -301,7 +305,7 @@ export class DirectoryStorage implements ObjectStorage {
   async #explain(action: string, error: unknown): Promise<HoldfastError> {
     if (error instanceof HoldfastError && error.code === 'ARCHIVE') return error;
     const code = codeOf(error) ?? '';
-    if (code === 'ENOENT' && (await stat(this.#root).then(() => undefined, codeOf)) === 'ENOENT') {
+    if (code === 'ENOENT' && (await isMissing(this.#root))) {
       const reason = 'the directory does not exist. Mount its volume, or create it if this is a new archive';
       return this.#calls.error('ARCHIVE', action, reason, error);
     }
@@ -336,6 +340,13 @@ async function readFolder(
     entries.push(entry);
   }
   return entries;
+}
+
+function isMissing(path: string): Promise<boolean> {
+  return stat(path).then(
+    () => false,
+    (error) => rethrowBug(error) ?? codeOf(error) === 'ENOENT',
+  );
 }
 
 async function hasContent(path: string, bytes: Uint8Array): Promise<boolean> {

@@ -46,6 +46,14 @@ const PASSING =
 /** Request timeout, conflict with a concurrent request, and too many requests. */
 const PASSING_STATUSES = [408, 409, 429];
 
+/** The SDK copies the XML elements of a reply into its error. Replaces nested ones, which would break the functions below. */
+export function flattenFields(error: unknown): void {
+  if (!isError(error)) return;
+  for (const field of ['name', 'message', 'code'])
+    if (field in error && typeof Reflect.get(error, field) !== 'string')
+      Reflect.set(error, field, 'malformed');
+}
+
 /** Returns the HTTP status, or undefined if no server has replied. */
 export function statusOf(error: unknown): number | undefined {
   if (!isError(error)) return undefined;

@@ -11,6 +11,7 @@ import { type Call, Calls } from './calls.js';
 import { Listing } from './listing.js';
 import {
   CHECK_ENDPOINT,
+  flattenFields,
   isMissingObject,
   reasonOf,
   regionOf,
@@ -48,6 +49,7 @@ export async function openBucket(
 ): Promise<ObjectStorage> {
   checkSdk(options.archive);
   const sdk = await import('@aws-sdk/client-s3').catch((cause: unknown) => {
+    // Catch-all: a broken package can throw anything.
     const text = `the archive ${options.archive} cannot load the package @aws-sdk/client-s3 (${messageOf(cause)})`;
     if (shortageOf(cause) !== undefined) throw new HoldfastError('IO', text, { cause });
     throw new HoldfastError('ARCHIVE', `${text}: npm install @aws-sdk/client-s3`, { cause });
@@ -142,6 +144,7 @@ class S3Storage implements ObjectStorage {
     const deleteOne = (name: string) =>
       this.#request(`delete ${name}`, ({ signal }) => {
         const command = new this.#sdk.DeleteObjectCommand(this.#address(name));
+        // Catch-all: `ignoreMissing` rethrows all other errors.
         return this.#client.send(command, { abortSignal: signal }).catch(ignoreMissing);
       });
     for (let start = 0; start < names.length; start += DELETES_AT_ONCE)
@@ -156,6 +159,7 @@ class S3Storage implements ObjectStorage {
   #read(name: string, bytesMax: number): Promise<Buffer | 'tooLarge' | undefined> {
     return this.#request(`read ${name}`, async (call) => {
       const command = new this.#sdk.GetObjectCommand(this.#address(name));
+      // Catch-all: `ignoreMissing` rethrows all other errors.
       const reply = await this.#client.send(command, { abortSignal: call.signal }).catch(ignoreMissing);
       if (reply?.Body === undefined) return undefined;
       const body = reply.Body as Readable;
@@ -229,6 +233,8 @@ class S3Storage implements ObjectStorage {
         this.#hadCredentials = true;
         return await this.#inRegionOfBucket(() => send(call));
       } catch (error) {
+        // Catch-all: the SDK throws errors without a code, even a `TypeError` for a malformed reply.
+        flattenFields(error);
         this.#mustReloadCredentials ||= rejectsCredentials(error);
         // The error of the SDK is not kept as the cause, because its properties can contain the signed request.
         const reason = reasonOf(error, (text) => redact(text, secrets));
@@ -285,12 +291,15 @@ async function readXml(body: Readable): Promise<Uint8Array> {
  * does not use the SDK itself would print it at each start. The SDK reads the variable in the constructor.
  */
 function createClient(sdk: typeof Sdk, config: Sdk.S3ClientConfig): Sdk.S3Client {
-  if (process.env[VERSION_WARNING_OFF] !== undefined) return new sdk.S3Client(config);
-  process.env[VERSION_WARNING_OFF] = 'true';
+  const wasUnset = process.env[VERSION_WARNING_OFF] === undefined;
+  if (wasUnset) process.env[VERSION_WARNING_OFF] = 'true';
   try {
     return new sdk.S3Client(config);
+  } catch (cause) {
+    // Catch-all: only the SDK runs here.
+    throw new HoldfastError('IO', `cannot create a client for S3: ${messageOf(cause)}`, { cause });
   } finally {
-    delete process.env[VERSION_WARNING_OFF];
+    if (wasUnset) delete process.env[VERSION_WARNING_OFF];
   }
 }
 
@@ -300,6 +309,7 @@ async function configuredRegion(sdk: typeof Sdk): Promise<string> {
   try {
     return await client.config.region();
   } catch {
+    // Catch-all: the SDK throws a plain `Error` if no region is configured.
     return DEFAULT_REGION;
   } finally {
     client.destroy();

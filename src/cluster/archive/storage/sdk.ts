@@ -13,6 +13,7 @@ export function checkSdk(archive: string): void {
   try {
     createRequire(import.meta.url).resolve('@aws-sdk/client-s3');
   } catch (cause) {
+    // Catch-all: only the resolver of Node.js runs here.
     const text = `the archive ${archive} needs the package @aws-sdk/client-s3, which is not installed`;
     throw new HoldfastError('NEEDS_PACKAGE', `${text}: npm install @aws-sdk/client-s3`, { cause });
   }

@@ -1,5 +1,7 @@
 /** Reads the entries of one shard from an archive, without executing them. */
 
+import { rethrowBug } from '../../../base/bugs.js';
+import { isError } from '../../../base/kinds.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
 import type { ShardHistory, Span, Step } from '../../archive/history.js';
 import { compareEntryIds, newestEntryId, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.js';
@@ -161,7 +163,9 @@ export class ArchivedShard {
   describe(log: LogStep, { index, payload }: TimedEntry, command?: string): ListedEntry | undefined {
     try {
       return listEntry(this.shard, index, payload, command);
-    } catch {
+    } catch (error) {
+      // A forged length makes the decoder read beyond the payload.
+      if (!isError(error) || error.name !== 'RangeError') rethrowBug(error);
       throw damagedEntry(log, index, 'its requests cannot be decoded');
     }
   }

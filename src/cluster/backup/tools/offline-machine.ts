@@ -1,8 +1,11 @@
 /** A state machine without a cluster, into which the tools replay a shard of an archive. */
 
+import { isMisuse } from '../../../base/kinds.js';
 import { native } from '../../../native/addon.js';
 import { checkLimits } from '../../../native/collection-limits.js';
 import type { Step } from '../../archive/history.js';
+import type { Timeline } from '../../archive/layout.js';
+import { archiveDamage } from '../../archive/objects.js';
 import { processClock } from '../../clock.js';
 import type { SnapshotIo } from '../../shard/platform.js';
 import { StateMachine } from '../../shard/state-machine.js';
@@ -12,6 +15,15 @@ import type { ArchivedShard } from './archived-shard.js';
 /** What the replays of one command share. */
 export type OfflineDeps = Pick<ReplayDeps, 'get' | 'onProgress'> & { readonly io: SnapshotIo };
 
+/** Throws `ARCHIVE` if no cluster could have had the limits of `timeline`. */
+function limitsOf({ limits }: Timeline, where: string): ReturnType<typeof checkLimits> {
+  try {
+    return checkLimits(limits);
+  } catch (error) {
+    throw isMisuse(error) ? archiveDamage(`${where} has invalid limits: ${error.message}`) : error;
+  }
+}
+
 /** Holds the keys of one shard in memory until {@link close}. */
 export class OfflineMachine {
   /** The id of its keyspace. */
@@ -19,8 +31,8 @@ export class OfflineMachine {
   readonly #deps: ReplayDeps;
 
   /** Uses the settings of the cluster that made the backup, because the effects of the entries depend on them. */
-  constructor({ end: { timeline }, shard }: ArchivedShard, deps: OfflineDeps) {
-    this.id = native.machineCreate(undefined, undefined, checkLimits(timeline.limits));
+  constructor({ end: { timeline }, shard, where }: ArchivedShard, deps: OfflineDeps) {
+    this.id = native.machineCreate(undefined, undefined, limitsOf(timeline, where));
     native.machineSetShard(this.id, shard, timeline.shards);
     const machine = new StateMachine(this.id);
     machine.hashBy(timeline.hashSecret);

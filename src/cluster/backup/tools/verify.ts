@@ -1,5 +1,6 @@
 /** Checks that an archive can be restored, before a disaster depends on it. */
 
+import { rethrowBug } from '../../../base/bugs.js';
 import { codeOf, messageOf } from '../../../base/kinds.js';
 import { shortageOf } from '../../../base/shortage.js';
 import type { RestorePoint } from '../../../disk/archive-origin.js';
@@ -59,19 +60,19 @@ export class Verification {
   async run(shards: readonly ArchivedShard[]): Promise<Verified> {
     // List the restorable ranges before the trial restore, so that the restore reaches at least their ends even if a
     // running cluster keeps uploading.
-    for (const shard of shards) await shard.spans().catch((error) => this.#reasonOf(error));
+    for (const shard of shards) await shard.spans().catch((error) => this.#damageOrThrow(error));
     const refusal = await this.#restore(shards).then(
       () => undefined,
-      (error) => this.#reasonOf(error),
+      (error) => this.#damageOrThrow(error),
     );
     for (const shard of shards) {
-      const spans = await shard.spans().catch((error) => void this.#problems.add(this.#reasonOf(error)));
+      const spans = await shard.spans().catch((error) => void this.#problems.add(this.#damageOrThrow(error)));
       for (const { steps } of spans ?? []) await this.#replaySpan(shard, steps);
     }
     const { damage, damagedEarlier } = this.#timelines;
     for (const error of [...damagedEarlier.values(), ...(damage === undefined ? [] : [damage])])
       this.#problems.add(messageOf(error));
-    await this.#checkObjects().catch((error) => this.#problems.add(this.#reasonOf(error)));
+    await this.#checkObjects().catch((error) => this.#problems.add(this.#damageOrThrow(error)));
     return {
       refusal,
       objects: this.#sound.size,
@@ -81,8 +82,9 @@ export class Verification {
   }
 
   /** Returns the message of an error that is caused by the content of the archive, and throws any other error. */
-  #reasonOf(error: unknown): string {
+  #damageOrThrow(error: unknown): string {
     this.#watched.signal.throwIfAborted();
+    rethrowBug(error);
     const code = codeOf(error);
     const isUnread = code === 'IO' || code === 'VERSION' || (code === 'ARCHIVE' && !isDamage(error));
     if (isUnread || shortageOf(error) !== undefined) throw error;
@@ -175,7 +177,7 @@ export class Verification {
       await machine.replay(steps.slice(1));
       return await digest(machine.id);
     } catch (error) {
-      const reason = this.#reasonOf(error);
+      const reason = this.#damageOrThrow(error);
       const from =
         base?.kind === 'snapshot' ? `${this.#objects.location}/${base.name}` : `the start of ${shard.where}`;
       // An unreadable object is reported later by `#checkObjects`, unless retention has just deleted it.

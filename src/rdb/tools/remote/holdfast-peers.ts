@@ -1,5 +1,6 @@
 /** The choice of the peer through which a restore writes to a holdfast cluster. */
 
+import { logBug, rethrowBug } from '../../../base/bugs.js';
 import { HoldfastError } from '../../../base/errors.js';
 import { sleep } from '../../../base/timers.js';
 import { isLoopback, splitAddress } from '../../../net/address.js';
@@ -33,7 +34,7 @@ export class HoldfastPeers {
     given: readonly RedisAddress[],
   ): Promise<HoldfastPeers> {
     // The request fails during an election, or for a user without the permission. The restore can still begin.
-    const slots = await connection.call('CLUSTER', 'SLOTS').catch(() => []);
+    const slots = await connection.call('CLUSTER', 'SLOTS').catch(rethrowBug);
     const labels = [
       redisLabel(address),
       ...given.map(redisLabel),
@@ -98,6 +99,7 @@ async function closeWhenSilent(
       await probe.call('PING');
     }
   } catch (error) {
+    if (!signal.aborted) logBug(error);
     // An error reply, such as for too many clients, shows that the peer works.
     if (!signal.aborted && error instanceof HoldfastError && error.code === 'IO') connection.close(error);
   } finally {

@@ -2,6 +2,7 @@
  * Restores keys to a holdfast cluster, a Redis server, or the masters of a Redis Cluster. Requests for the same server are
  * sent together. Redirections update the known slots.
  */
+import { rethrowBug } from '../../../base/bugs.js';
 import { HoldfastError } from '../../../base/errors.js';
 import { limits } from '../../../base/limits.js';
 import type { ReplyValue } from '../../../native/addon.js';
@@ -212,8 +213,9 @@ export class RedisTarget {
         if (slots.length === 0) continue;
         this.#slots.replace(slots);
         return;
-      } catch {
+      } catch (error) {
         // Try the next server.
+        rethrowBug(error);
       }
     }
     this.#stale = true;

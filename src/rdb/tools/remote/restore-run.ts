@@ -7,6 +7,7 @@ import { access, constants } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { backoffMs, type PauseRange } from '../../../base/backoff.js';
+import { logBug, rethrowBug } from '../../../base/bugs.js';
 import { HoldfastError } from '../../../base/errors.js';
 import { messageOf } from '../../../base/kinds.js';
 import {
@@ -98,7 +99,10 @@ interface Sent {
 
 /** Verifies the file of a restore. Many keys need temporary files, which a read-only container can only create on a volume. */
 export async function checkFile(path: string, watched: Watched): Promise<Checked> {
-  const tmpDir = await access(tmpdir(), constants.W_OK).then(tmpdir, () => dirname(path));
+  const tmpDir = await access(tmpdir(), constants.W_OK).then(
+    tmpdir,
+    (error) => rethrowBug(error) ?? dirname(path),
+  );
   return checkRdb(path, { ...watched, tmpDir });
 }
 
@@ -196,6 +200,7 @@ class RestoreRun {
       await this.#until(isDelivered);
     } catch (error) {
       if (this.#failure === undefined) this.#failWith(error);
+      else logBug(error);
     }
     if (this.#failure === undefined) return;
     await within(this.#change.until(isDelivered), SETTLE_MS);
@@ -259,6 +264,7 @@ class RestoreRun {
     this.#underWayBytes += bytes;
     if (this.#deliveries++ === 0) this.#movedAtMs = performance.now();
     this.#deliver(keys)
+      // Catch-all: the restore rejects with it, and with `INTERNAL` for a bug.
       .catch((error) => this.#failWith(error))
       .finally(() => {
         this.#underWayBytes -= bytes;
