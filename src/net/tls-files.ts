@@ -102,7 +102,10 @@ export class TlsSource {
     let failure: string | undefined;
     const timer = setTimeout(async () => {
       const previous = this.#material;
-      const result = await this.load().catch((error: HoldfastError) => logBug(error) ?? error);
+      const result = await this.load().catch((error: HoldfastError) => {
+        logBug(error);
+        return error;
+      });
       if (this.#timer !== timer) return;
       timer.refresh();
       if (result instanceof HoldfastError) {

@@ -14,7 +14,10 @@ export async function checkMayReplace(path: string, { missingShards }: Consisten
   if (missingShards === undefined) return;
   const hasContent = await stat(path).then(
     ({ size }) => size > 0,
-    (error) => rethrowBug(error) ?? codeOf(error) !== 'ENOENT',
+    (error) => {
+      rethrowBug(error);
+      return codeOf(error) !== 'ENOENT';
+    },
   );
   if (!hasContent) return;
   const text = `${path} was not replaced, because the new file would be missing shards ${missingShards.join(', ')}`;

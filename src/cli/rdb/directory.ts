@@ -179,9 +179,9 @@ export class DirectoryRestore {
       try {
         const report = await restore(store, signal);
         // The leader evicts after it has replied, but before it accepts another write. This write changes nothing.
-        await untilAborted(store.call('SET', randomUUID(), '', 'XX'), signal).catch(
-          (error) => signal.aborted || logBug(error),
-        );
+        await untilAborted(store.call('SET', randomUUID(), '', 'XX'), signal).catch((error) => {
+          if (!signal.aborted) logBug(error);
+        });
         return report;
       } finally {
         this.#noteEvictions(((await evictedKeys().catch(logBug)) ?? before) - before);

@@ -112,9 +112,10 @@ export class LoggedConsole {
   async checkUser(health: Health): Promise<void> {
     if (this.#user === undefined) return;
     const { Access } = await import('../../console/access.js');
-    await new Access(health, this.#user)
-      .permissions()
-      .catch((error) => rethrowBug(error) ?? warn(`--console-user: ${messageOf(error)}`));
+    await new Access(health, this.#user).permissions().catch((error) => {
+      rethrowBug(error);
+      return warn(`--console-user: ${messageOf(error)}`);
+    });
   }
 
   async close(): Promise<void> {

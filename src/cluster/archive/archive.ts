@@ -201,7 +201,11 @@ export class Archive {
    */
   async plan(judged?: Pick<ArchiveState, 'newest' | 'manifest'>): Promise<Plan | undefined> {
     const objects = await this.open();
-    if (judged !== undefined) await this.now().catch((error) => rethrowBug(error) ?? adviseReadOnly(error));
+    if (judged !== undefined)
+      await this.now().catch((error) => {
+        rethrowBug(error);
+        return adviseReadOnly(error);
+      });
     const { timeline } = (await objects.newestTimeline()) ?? {};
     const present = timeline?.number ?? 0;
     const lost = await objects.lostTimeline(present);

@@ -302,7 +302,12 @@ export class Objects {
     try {
       // Retry once: a running cluster replaces its manifest periodically, which can happen between our listing and our
       // download, but not twice in a row.
-      return { manifest: await read().catch((error) => rethrowBug(error) ?? read()) };
+      return {
+        manifest: await read().catch((error) => {
+          rethrowBug(error);
+          return read();
+        }),
+      };
     } catch (damage) {
       return unlessDamaged(damage) ?? { damage };
     }

@@ -22,7 +22,10 @@ export async function probe({ storage, location }: Objects, id: string): Promise
     ? `${location} ignores If-None-Match, so two clusters could overwrite each other's backups. Use another server`
     : undefined;
   const stored = (await storage.list(folders.probes)).find((object) => object.name === name);
-  const deleteError = await storage.delete([name]).catch((error: unknown) => rethrowBug(error) ?? error);
+  const deleteError = await storage.delete([name]).catch((error: unknown) => {
+    rethrowBug(error);
+    return error;
+  });
   if (stored === undefined)
     throw new HoldfastError('IO', `${location} does not list an object that it has just stored`);
   return { nowMs: stored.storedAtMs, refusal, deleteError };

@@ -100,7 +100,10 @@ export class SnapshotHealth {
     const checked = io.check(files.path(base), { signal: this.#signal, onProgress });
     const failure = await checked.then(
       () => undefined,
-      (error) => rethrowBug(error) ?? messageOf(error),
+      (error) => {
+        rethrowBug(error);
+        return messageOf(error);
+      },
     );
     if (this.#signal.aborted || base !== log.base || this.damage !== undefined) return;
     const { count } = this.#backoff;

@@ -18,7 +18,9 @@ class PartialModeWriter extends ShardWriter {
     } catch (error) {
       // The first error has the reason, so one of this further step is dropped.
       if (!this.signal.aborted)
-        await this.#shareFailure().catch((further) => this.signal.aborted || logBug(further));
+        await this.#shareFailure().catch((further) => {
+          if (!this.signal.aborted) logBug(further);
+        });
       throw error;
     }
   }

@@ -345,7 +345,10 @@ async function readFolder(
 function isMissing(path: string): Promise<boolean> {
   return stat(path).then(
     () => false,
-    (error) => rethrowBug(error) ?? codeOf(error) === 'ENOENT',
+    (error) => {
+      rethrowBug(error);
+      return codeOf(error) === 'ENOENT';
+    },
   );
 }
 

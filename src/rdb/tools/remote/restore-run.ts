@@ -99,10 +99,10 @@ interface Sent {
 
 /** Verifies the file of a restore. Many keys need temporary files, which a read-only container can only create on a volume. */
 export async function checkFile(path: string, watched: Watched): Promise<Checked> {
-  const tmpDir = await access(tmpdir(), constants.W_OK).then(
-    tmpdir,
-    (error) => rethrowBug(error) ?? dirname(path),
-  );
+  const tmpDir = await access(tmpdir(), constants.W_OK).then(tmpdir, (error) => {
+    rethrowBug(error);
+    return dirname(path);
+  });
   return checkRdb(path, { ...watched, tmpDir });
 }
 
