@@ -24,7 +24,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { HoldfastError } from '../base/errors.js';
 import { limits } from '../base/limits.js';
 import { clearInterval, performance, setInterval } from '../base/timers.js';
-import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
+import type { Debug, Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { Acceptor, type Admission } from './acceptor.js';
 import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.js';
 import { listen } from './address-in-use.js';
@@ -96,6 +96,8 @@ export interface LinkOptions {
    * is undefined if it is unknown, and for clients. It is not proved. Reported again after each retry.
    */
   readonly onRefused: (name: string | undefined, error: HoldfastError) => void;
+  /** Prints the failed attempts that `onRefused` and `onDown` do not report. */
+  readonly debug?: Debug | undefined;
   /** Handles status requests. The result is sent as JSON. */
   readonly status?: (request: unknown) => unknown;
   /** Replaces single values of `limits`. */
@@ -406,9 +408,11 @@ export class Link {
       onLeaving: this.#host.onLeaving,
       onFailed: (error, claimed) => {
         this.#handshakes.delete(pending);
-        if (error.code === 'IO' || error.code === REPLACED || this.#closing !== undefined) return;
-        const isClient = claimed?.incarnation === zeroId;
-        this.#reportRefusal(isClient ? undefined : claimed?.name, error);
+        if (error.code === REPLACED || this.#closing !== undefined) return;
+        const name = claimed?.incarnation === zeroId ? undefined : claimed?.name;
+        if (error.code !== 'IO') this.#reportRefusal(name, error);
+        else if (name !== undefined)
+          this.#options.debug?.(`cannot accept a connection from ${name}: ${error.message}`);
       },
     });
     this.#handshakes.add(pending);

@@ -30,6 +30,7 @@ export interface PeerLinkDeps
     | 'hello'
     | 'onFrame'
     | 'onRefused'
+    | 'debug'
   > {
   readonly limits: LinkLimits;
   readonly tls: () => TlsMaterial | undefined;
@@ -268,6 +269,8 @@ export class PeerLink {
   #fail(error: HoldfastError | undefined): void {
     if (error !== undefined && error.code !== 'IO' && error.code !== REPLACED)
       this.#deps.onRefused(this.name, error);
+    else if (error !== undefined && !this.#up)
+      this.#deps.debug?.(`cannot connect to ${this.name}: ${error.message}`);
     this.lastError = error ?? this.lastError;
     this.#drop(error);
     this.#retry(error);

@@ -1,4 +1,4 @@
-import { type Configuration, electorateOf, hasVote } from './configuration.js';
+import { type Configuration, electorateOf, hasVote, votersOf } from './configuration.js';
 import { Contacts } from './contacts.js';
 import { Delay } from './delay.js';
 import { rollCallGenerationOf } from './generation.js';
@@ -8,8 +8,10 @@ import { LIMITS } from './limits.js';
 import type { Log } from './log.js';
 import { Condition, Field } from './native-log.js';
 import { Output } from './output.js';
+import { majority } from './quorum.js';
 import type { Rules } from './rules.js';
 import type {
+  Debug,
   EntryId,
   Limits,
   LogIndex,
@@ -33,6 +35,8 @@ export class Core {
   readonly time: () => Uint8Array;
   readonly leaseReads: boolean;
   readonly allowsRest: (leader: MemberId) => boolean;
+  /** Starts each line with the current term. */
+  readonly debug: Debug | undefined;
   readonly log: Log;
   readonly output: Output;
   /** The latest time passed by the driver. Never decreases. */
@@ -47,6 +51,7 @@ export class Core {
   readonly contacts: Contacts = new Contacts(this);
   readonly delay: Delay = new Delay(this);
   readonly hosting: Hosting;
+  readonly #peerInfo: Required<Pick<RaftOptions, 'nameOf' | 'remarkOn'>>;
   #installing: EntryId | undefined;
 
   constructor(options: RaftOptions, rules: Rules, newHosting = (core: Core) => new Hosting(core)) {
@@ -58,6 +63,9 @@ export class Core {
     this.time = options.time ?? (() => NO_TIME);
     this.leaseReads = options.leaseReads ?? true;
     this.allowsRest = options.allowsRest ?? (() => false);
+    const { debug, nameOf = () => undefined, remarkOn = () => undefined } = options;
+    this.debug = debug && ((line) => debug(`term ${this.term}: ${line}`));
+    this.#peerInfo = { nameOf, remarkOn };
     this.log = options.log;
     this.connected = new Set(this.peers);
     this.output = new Output(this.log);
@@ -154,6 +162,28 @@ export class Core {
    */
   checkLeaderIndex(index: LogIndex): void {
     if (index > 0 && index <= this.commit) this.log.native.checkCommitted(index, this.term);
+  }
+
+  /** Returns the name of a process, for {@link debug}. */
+  nameOf(id: MemberId): string {
+    const member = this.log.configurations.all
+      .flatMap(({ members }) => members)
+      .findLast((one) => one.id === id);
+    return member?.name ?? this.#peerInfo.nameOf(id) ?? `process-${id.toString(16)}`;
+  }
+
+  /** Lists the voters for {@link debug}, each with the result of `stateOf`, and how many of them form a quorum. */
+  describeVoters(stateOf: (id: MemberId) => string): string {
+    const { configuration } = this;
+    const states = electorateOf(configuration).map((id) => {
+      const name = this.nameOf(id);
+      const remark = id === this.id ? undefined : this.#peerInfo.remarkOn(id, name);
+      return `${name} ${stateOf(id)}${remark ? ` (${remark})` : ''}`;
+    });
+    const quorums = [votersOf(configuration), configuration.outgoing]
+      .filter((ids) => ids.length > 0)
+      .map((ids) => `${majority(ids.length)} of ${ids.map((id) => this.nameOf(id)).join(', ')}`);
+    return `${states.join(', ')}; a quorum is ${quorums.join(' and ')}`;
   }
 
   /** Returns a random time, uniform in [from, to). */

@@ -15,6 +15,19 @@ const REFUSED = 0;
 const PENDING = 1;
 const GRANTED = 2;
 
+/** How each voter counts in a round. */
+const BALLOTS = {
+  granted: GRANTED,
+  refused: REFUSED,
+  'has not replied': PENDING,
+  'is not connected': REFUSED,
+  'has been silent since it led': REFUSED,
+} as const;
+
+const PHASE_NAMES = { none: 'round', preVote: 'pre-vote', vote: 'election' } as const;
+
+const endOf = ({ index, term }: EntryId): string => `index ${index} of term ${term}`;
+
 /** Campaigns and votes (E1 to E6). Returns the result of a round; `Raft` changes the role. */
 export class Election {
   readonly #core: Core;
@@ -69,25 +82,41 @@ export class Election {
     return this.#transfer ? Number.NEGATIVE_INFINITY : this.#barrierUntil;
   }
 
-  /** E11: whether this peer may campaign. */
-  get electable(): boolean {
-    const { votes, mayBeNeeded, log, hosting, term } = this.#core;
-    if ((!votes && !mayBeNeeded) || !hosting.hasState) return false;
-    if (this.#core.rules.isFenced(log.last, term)) return false;
-    return this.#recovery.mayCampaign && this.#isComplete(log.last);
+  /** E11: returns why this peer may not campaign, or undefined if it may. */
+  whyNotElectable(): string | undefined {
+    const { votes, mayBeNeeded, log, hosting, term, installing } = this.#core;
+    if (!votes && !mayBeNeeded) return 'it is not a voter (E11)';
+    if (!hosting.hasState)
+      return installing ? 'it is loading a snapshot (E11)' : 'it has dropped its copy of the shard (H7)';
+    if (this.#core.rules.isFenced(log.last, term))
+      return `its log ends at ${endOf(log.last)}, before the latest loss of a majority (L4)`;
+    if (!this.#recovery.mayCampaign)
+      return 'a power failure may have cost it entries, so peers with intact logs go first (P3)';
+    return this.#whyIncomplete(log.last);
   }
 
   /**
-   * Whether a log that ends at `last` can contain all committed entries, as far as this peer knows.
+   * Returns why a log that ends at `last` may be missing committed entries, or undefined if this peer knows no reason.
    *
    * Standard Raft only compares the candidate's log with the voter's (rule E2). That is not enough if the voter has
    * lost entries, because it would accept a candidate that is missing them too. So the log must also reach every commit
    * index that a leader has reported (rule I4). After a power failure, the voter initially accepts no log at all
    * (rule P2).
    */
-  #isComplete(last: EntryId): boolean {
+  #whyIncomplete(last: EntryId): string | undefined {
     const { rules, log, reportedCommit } = this.#core;
-    return this.#recovery.mayVote && rules.upToDate(last, log.last) && last.index >= reportedCommit;
+    if (!this.#recovery.mayVote)
+      return 'a power failure may have cost this peer entries, so peers with intact logs vote first (P2)';
+    if (!rules.upToDate(last, log.last))
+      return `its log ends at ${endOf(last)}, but ours at ${endOf(log.last)} (E2)`;
+    if (last.index < reportedCommit)
+      return `its log ends at index ${last.index}, but a leader has committed index ${reportedCommit} (I4)`;
+    return undefined;
+  }
+
+  /** How long ago the last message of this term's leader arrived, in whole milliseconds. */
+  get leaderSilentMs(): Milliseconds {
+    return Math.round(this.#core.now - this.#heardAt);
   }
 
   /** Called for each message of this term's leader that the core accepts. */
@@ -151,6 +180,9 @@ export class Election {
   extendAfterPause(): void {
     const { now, timers, delay, connected, leader } = this.#core;
     if (this.#isExtended || now - this.#deadline <= LATE_MS || !connected.has(leader)) return;
+    this.#core.debug?.(
+      `postpones its campaign: this thread was paused, and noticed the timeout ${Math.round(now - this.#deadline)} ms late (G4)`,
+    );
     this.#isExtended = true;
     this.#deadline = now + Math.max(timers.heartbeatMs, delay.ms);
   }
@@ -267,9 +299,9 @@ export class Election {
    */
   onPreVote(message: PreVote, isInContact: boolean): void {
     const core = this.#core;
-    const candidate = { index: message.lastIndex, term: message.lastTerm };
-    const free = !isInContact && !this.#hasLeader() && !this.#electing;
-    const granted = message.term > core.term && this.#isComplete(candidate) && free;
+    const refusal = this.#preVoteRefusal(message, isInContact);
+    const granted = refusal === undefined;
+    core.debug?.(this.#describeReply('pre-vote', message, refusal));
     core.output.send({
       type: 'preVoteReply',
       from: core.id,
@@ -280,14 +312,24 @@ export class Election {
     });
   }
 
-  /**
-   * Whether this peer is a candidate, or has cast a vote that is not durable yet. With slow disks, another peer can
-   * time out while that election is still running. Granting its pre-vote would let its higher term abort the first
-   * election, and this could repeat forever (rule E1).
-   */
-  get #electing(): boolean {
-    const { vote, output } = this.#core;
-    return this.#phase === 'vote' || (vote !== 0 && !output.hardStateDurable);
+  #preVoteRefusal({ term, lastIndex, lastTerm }: PreVote, isInContact: boolean): string | undefined {
+    const core = this.#core;
+    if (isInContact) return 'this peer leads, and a quorum replies to it (E1)';
+    if (this.#hasLeader())
+      return `the leader ${core.nameOf(core.leader)} was heard ${this.leaderSilentMs} ms ago (E1)`;
+    // With slow disks, another peer can time out while an election is still running. Granting its pre-vote would let
+    // its higher term abort the first election, and this could repeat forever.
+    if (this.#phase === 'vote') return 'this peer is a candidate itself (E1)';
+    if (core.vote !== 0 && !core.output.hardStateDurable)
+      return `our vote for ${core.nameOf(core.vote)} is not on disk yet (E1)`;
+    if (term <= core.term) return `it proposes term ${term}, which has already begun (E1)`;
+    return this.#whyIncomplete({ index: lastIndex, term: lastTerm });
+  }
+
+  #describeReply(what: string, { from, lastIndex, lastTerm }: PreVote | Vote, refusal?: string): string {
+    const name = this.#core.nameOf(from);
+    if (refusal !== undefined) return `refuses its ${what} to ${name}: ${refusal}`;
+    return `grants its ${what} to ${name}: its log is up to date at ${endOf({ index: lastIndex, term: lastTerm })} (E2)`;
   }
 
   /** E1: whether the leader was heard recently and a connection to it is open. */
@@ -298,7 +340,7 @@ export class Election {
   }
 
   onPreVoteReply(message: PreVoteReply): VoteResult {
-    if (message.round < this.#round) return this.#lateReply();
+    if (message.round < this.#round) return this.#lateReply(message.from);
     // A rejection with a higher term made this peer a follower just before this call, which ended the round. The reply
     // was not late, so it must not raise the measured delay.
     if (this.#phase !== 'preVote' || message.round !== this.#round) return 'pending';
@@ -312,8 +354,11 @@ export class Election {
    * Handles a reply that arrived after its round ended, and so does not count. If that round timed out, the measured
    * delay is raised, because the next round would otherwise time out in the same way (rule E13).
    */
-  #lateReply(): VoteResult {
-    if (this.#expiredAt !== undefined) this.#core.delay.observe(this.#core.now - this.#expiredAt);
+  #lateReply(from: MemberId): VoteResult {
+    const core = this.#core;
+    if (this.#expiredAt === undefined) return 'pending';
+    core.debug?.(`ignores a reply from ${core.nameOf(from)}: its round has timed out (E13)`);
+    core.delay.observe(core.now - this.#expiredAt);
     return 'pending';
   }
 
@@ -327,9 +372,9 @@ export class Election {
    */
   onVote(message: Vote): void {
     const core = this.#core;
-    const candidate = { index: message.lastIndex, term: message.lastTerm };
-    const free = core.vote === 0 || core.vote === message.from;
-    const granted = message.term === core.term && free && this.#isComplete(candidate);
+    const refusal = this.#voteRefusal(message);
+    const granted = refusal === undefined;
+    core.debug?.(this.#describeReply('vote', message, refusal));
     if (granted) {
       if (core.vote === 0) {
         core.vote = message.from;
@@ -347,8 +392,16 @@ export class Election {
     });
   }
 
+  #voteRefusal({ from, term, lastIndex, lastTerm }: Vote): string | undefined {
+    const core = this.#core;
+    if (term !== core.term) return `it campaigns in the earlier term ${term} (E2)`;
+    if (core.vote !== 0 && core.vote !== from)
+      return `this peer has voted for ${core.nameOf(core.vote)} (E2)`;
+    return this.#whyIncomplete({ index: lastIndex, term: lastTerm });
+  }
+
   onVoteReply(message: VoteReply): VoteResult {
-    if (this.#phase !== 'vote') return this.#lateReply();
+    if (this.#phase !== 'vote') return this.#lateReply(message.from);
     if (!message.granted) return this.#recordVote(message.from, false);
     return this.#granted(message.from, message.promiseRemaining);
   }
@@ -373,18 +426,29 @@ export class Election {
     return this.#tally();
   }
 
+  #ballotOf(voter: MemberId): keyof typeof BALLOTS {
+    const vote = this.#votes.get(voter);
+    if (vote !== undefined) return vote ? 'granted' : 'refused';
+    if (voter === this.#core.id) return 'has not replied';
+    // A voter that cannot reply counts as rejecting. Suppose the leader has crashed, and the other two peers have
+    // each voted for themselves. If the leader's vote counted as pending, both would wait a full election timeout.
+    // Instead, the round is lost immediately and they retry after a short backoff (rule E1).
+    if (!this.#core.connected.has(voter)) return 'is not connected';
+    return voter === this.#silentLeader ? 'has been silent since it led' : 'has not replied';
+  }
+
+  /** Prints how the current round, if any, has ended, and how each voter counted. */
+  debugRound(outcome: 'wins' | 'loses' | 'times out in'): void {
+    const core = this.#core;
+    if (this.#phase === 'none') return;
+    core.debug?.(
+      `${outcome} the ${PHASE_NAMES[this.#phase]} after ${Math.round(core.now - this.#beganAt)} ms: ${core.describeVoters((id) => this.#ballotOf(id))}`,
+    );
+  }
+
   #tally(): VoteResult {
-    const { configuration, connected, rules } = this.#core;
-    const stateOf = (voter: MemberId): number => {
-      const vote = this.#votes.get(voter);
-      if (vote !== undefined) return vote ? GRANTED : REFUSED;
-      // A voter that cannot reply counts as rejecting. Suppose the leader has crashed, and the other two peers have
-      // each voted for themselves. If the leader's vote counted as pending, both would wait a full election timeout.
-      // Instead, the round is lost immediately and they retry after a short backoff (rule E1).
-      const mayReply = connected.has(voter) && voter !== this.#silentLeader;
-      return mayReply || voter === this.#core.id ? PENDING : REFUSED;
-    };
-    const state = rules.quorum(configuration, stateOf);
+    const { configuration, rules } = this.#core;
+    const state = rules.quorum(configuration, (voter) => BALLOTS[this.#ballotOf(voter)]);
     if (state === GRANTED) return 'won';
     return state === PENDING ? 'pending' : 'lost';
   }

@@ -33,6 +33,8 @@ export class Grants {
   /** Lease requests waiting for a quorum to acknowledge the heartbeat that they replied to. */
   readonly #requests = new Map<MemberId, HeartbeatReply>();
   readonly #pauses = new Map<MemberId, Pause>();
+  /** What `#debugOnce` has printed about each connected follower. */
+  readonly #printed = new Map<MemberId, Set<string>>();
   /** The index that a quorum had at the last heartbeat, and the time of that heartbeat. */
   #sample: { readonly index: LogIndex; readonly at: Milliseconds };
   /**
@@ -73,13 +75,29 @@ export class Grants {
     if (this.#grants.size !== size) this.#core.log.native.setLeaseholders(this.leaseholders);
   }
 
+  #end(id: MemberId, reason: string): void {
+    this.#debugOnce(id, 'ends the read lease of', reason);
+    this.#set(id, undefined);
+  }
+
+  /** Leases come and go with the application's reads, even in a healthy cluster. So each line is printed once per term. */
+  #debugOnce(id: MemberId, decision: string, reason: string): void {
+    const { debug } = this.#core;
+    if (debug === undefined) return;
+    const printed = this.#printed.get(id) ?? new Set();
+    if (printed.has(reason)) return;
+    this.#printed.set(id, printed.add(reason));
+    debug(`${decision} ${this.#core.nameOf(id)}: ${reason}`);
+  }
+
   #matchOf(id: MemberId): LogIndex {
     return this.#replication.progress(id)?.match ?? 0;
   }
 
   /** Removes expired grants. */
   expire(): void {
-    for (const [id, { until }] of this.#grants) if (until <= this.#core.now) this.#set(id, undefined);
+    for (const [id, { until }] of this.#grants)
+      if (until <= this.#core.now) this.#end(id, 'it has expired (F2)');
   }
 
   /** Records whether a heartbeat reply requests a lease. {@link grant} handles the request. */
@@ -95,12 +113,13 @@ export class Grants {
   onReturn({ from, returnedAt }: LeaseReturn): void {
     const isReturned = (repliedAt: Milliseconds | undefined) =>
       repliedAt !== undefined && repliedAt <= returnedAt;
-    if (isReturned(this.#grants.get(from)?.repliedAt)) this.#set(from, undefined);
+    if (isReturned(this.#grants.get(from)?.repliedAt)) this.#end(from, 'it was returned (F6)');
     if (isReturned(this.#requests.get(from)?.repliedAt)) this.#requests.delete(from);
   }
 
   /** Drops the request of a follower that has disconnected. Its grant stays, because it may still be reading. */
   peerDown(id: MemberId): void {
+    this.#printed.delete(id);
     this.#requests.delete(id);
   }
 
@@ -110,33 +129,39 @@ export class Grants {
    */
   grant(): void {
     if (this.#requests.size === 0) return;
+    const { rules, now, timers } = this.#core;
     const { until, startsAt } = this.#lease;
     for (const [id, request] of this.#requests) {
       if (request.sentAt > startsAt) continue;
       this.#requests.delete(id);
-      if (until > 0 && this.#keepsUp(id)) this.#grantTo(request, until);
+      const durationMs = rules.grantDuration(until - now, timers);
+      const refusal =
+        until > 0 ? this.#refusalOf(request, durationMs) : 'the leader has no lease itself (F1)';
+      if (refusal === undefined) this.#grantTo(request, until, durationMs);
+      // A holder that misses one renewal keeps its lease.
+      else if (!this.#grants.has(id)) this.#debugOnce(id, 'refuses a read lease to', refusal);
     }
   }
 
   /**
-   * Whether this follower acknowledges entries fast enough to get a read lease, which makes every commit wait for it
-   * (rule F2). A prompt heartbeat reply is no proof, because heartbeats need no disk and have their own connection.
+   * A read lease makes every commit wait for its holder (rule F2), so the follower must acknowledge entries fast enough.
+   * A prompt heartbeat reply is no proof, because heartbeats need no disk and have their own connection.
    */
-  #keepsUp(id: MemberId): boolean {
-    const progress = this.#replication.progress(id);
-    const isPaused = this.#core.now < (this.#pauses.get(id)?.until ?? 0);
-    return (
-      progress?.state === 'replicate' && !progress.lostState && progress.match >= this.#dueIndex && !isPaused
-    );
-  }
-
-  #grantTo({ from: to, repliedAt, sentAt }: HeartbeatReply, until: Milliseconds): void {
-    const { rules, now, timers, output, id, term, commit } = this.#core;
-    const durationMs = rules.grantDuration(until - now, timers);
+  #refusalOf({ from, sentAt }: HeartbeatReply, durationMs: Milliseconds): string | undefined {
+    const { now } = this.#core;
+    const progress = this.#replication.progress(from);
+    if (progress?.lostState) return 'it has lost entries (I4)';
+    if (progress?.state !== 'replicate' || progress.match < this.#dueIndex) return 'its log is behind (F7)';
+    if (now < (this.#pauses.get(from)?.until ?? 0)) return 'it has recently delayed a write (F7)';
     // The lease runs from the request, so a round trip of it is gone when the grant arrives. A distant follower would
     // slow down every write for a lease that has mostly expired.
-    if (durationMs < 2 * (now - sentAt)) return;
+    return durationMs < 2 * (now - sentAt) ? 'its round trip takes over half of the lease (F1)' : undefined;
+  }
+
+  #grantTo({ from: to, repliedAt }: HeartbeatReply, until: Milliseconds, durationMs: Milliseconds): void {
+    const { output, id, term, commit } = this.#core;
     const previous = this.#grants.get(to);
+    this.#debugOnce(to, 'grants a read lease to', 'it is reading, and keeps up (F1)');
     this.#set(to, { until, repliedAt: Math.max(repliedAt, previous?.repliedAt ?? repliedAt) });
     this.#promises.cover(until);
     // Entries up to `match` can commit without another acknowledgement from the leaseholder. The leaseholder normally
@@ -169,6 +194,9 @@ export class Grants {
     this.#recallFrom(id);
     if (previous !== undefined && now < previous.until) return;
     const ms = previous === undefined ? GRANT_PAUSE_MS.first : Math.min(2 * previous.ms, GRANT_PAUSE_MS.max);
+    this.#core.debug?.(
+      `recalls the read lease of ${this.#core.nameOf(id)} for ${ms} ms: it has stored index ${this.#matchOf(id)}, but a quorum had ${this.#dueIndex} a heartbeat ago (F7)`,
+    );
     this.#pauses.set(id, { until: now + ms, ms });
   }
 

@@ -22,10 +22,10 @@ import type {
 export type FollowerReply = HeartbeatReply | AppendReply | SnapshotReply | LeaseReturn;
 
 /**
- * What `Raft` does after a tick: remain the leader, step down (E10), or campaign after a failed transfer
+ * What `Raft` does after a tick: remain the leader, step down for a reason (E10), or campaign after a failed transfer
  * (E9).
  */
-export type TickResult = 'lead' | 'stepDown' | 'reelect';
+export type TickResult = 'lead' | { readonly stepDown: string } | 'reelect';
 
 /**
  * The leader's state for one term: heartbeats, membership changes and leadership transfers (rules E7 to E10 and C1).
@@ -87,7 +87,23 @@ export class Leadership {
     const { index: changedAt, configuration } = log.configurations.newest;
     if (!rules.mayChange(commit, this.lease.noopIndex, changedAt)) return 'busy';
     checkChange(configuration, next);
+    if (next.outgoing.length > 0) this.#core.debug?.(this.#describeChange(next));
     return this.#appendConfiguration(next);
+  }
+
+  #describeChange({ members, outgoing }: Configuration): string {
+    const core = this.#core;
+    const staying = votersOf({ members });
+    const added = members.filter(({ id }) => id !== 0 && !outgoing.includes(id));
+    const removed = outgoing.filter((id) => !staying.includes(id));
+    const changes = [
+      ...added.map(({ name }) => `${name} gets a vote, having caught up`),
+      ...removed.map(
+        (id) =>
+          `the ${core.connected.has(id) ? 'connected' : 'disconnected'} process of ${core.nameOf(id)} loses its vote`,
+      ),
+    ];
+    return `changes the voters (C1): ${changes.join('; ')}`;
   }
 
   #appendConfiguration(next: Configuration): LogIndex {
@@ -111,6 +127,9 @@ export class Leadership {
     const { index, configuration } = log.configurations.newest;
     const isOwnChange = configuration.outgoing.length > 0 && index > Math.max(commit, this.lease.noopIndex);
     if (!isOwnChange || this.lease.relinquished || this.lease.overdueMs <= delay.stepDownMs / 2) return;
+    this.#core.debug?.(
+      `reverts the membership change, which has cost it its quorum (C11): ${this.#describeReplies()}`,
+    );
     this.#appendConfiguration(log.configurations.at(index - 1));
     this.extendLease();
   }
@@ -169,11 +188,45 @@ export class Leadership {
     // stop the reads.
     if (log.lastIndex === commit || this.replication.isVoterCopying || (waitsForDisks && this.#canServeReads))
       this.#commitMovedAt = Math.max(this.#commitMovedAt, now);
-    const isOverdue = this.lease.overdueMs > delay.stepDownMs;
-    if (this.#left || isOverdue || now - this.#commitMovedAt > this.#commitMs) return 'stepDown';
+    const stepDown = this.#whyStepDown();
+    if (stepDown !== undefined) return { stepDown };
     const result = this.#tickTransfer();
     if (now >= this.#heartbeatAt) this.#heartbeat();
     return result;
+  }
+
+  #whyStepDown(): string | undefined {
+    const { now, log, commit, delay } = this.#core;
+    const { overdueMs } = this.lease;
+    if (this.#left) return 'it is no longer a voter (C6)';
+    if (overdueMs > delay.stepDownMs)
+      return `its lease expired ${Math.round(overdueMs)} ms ago (E10): ${this.#describeReplies()}`;
+    const stalledMs = now - this.#commitMovedAt;
+    if (stalledMs <= this.#commitMs) return undefined;
+    const storedBy = (id: MemberId) =>
+      id === this.#core.id ? log.durable : (this.replication.progress(id)?.match ?? 0);
+    const stored = this.#core.describeVoters((id) => `has stored ${storedBy(id)}`);
+    return `nothing after index ${commit} of ${log.lastIndex} has committed for ${Math.round(stalledMs)} ms (E10): ${stored}`;
+  }
+
+  #describeReplies(): string {
+    return this.#core.describeVoters((id) => {
+      const { id: self, connected, now } = this.#core;
+      const silentMs = Math.round(now - this.replication.ackedAt(id));
+      if (id === self) return 'leads';
+      if (!connected.has(id)) return 'is not connected';
+      if (this.replication.progress(id)?.lostState) return 'has lost entries (I4)';
+      return Number.isFinite(silentMs)
+        ? `has acknowledged nothing sent in the last ${silentMs} ms`
+        : 'has never replied';
+    });
+  }
+
+  /** Prints that the lease has begun or expired. A transfer prints its own line when it gives the lease up. */
+  debugLease(): void {
+    const { debug } = this.#core;
+    if (this.lease.until > 0) debug?.('holds the leader lease: a quorum has replied (E8)');
+    else if (!this.lease.relinquished) debug?.(`has lost the leader lease (E8): ${this.#describeReplies()}`);
   }
 
   #noteCommit(): void {
@@ -300,16 +353,30 @@ export class Leadership {
    * Starts a leadership transfer (rule E9). Returns false if one is already in progress, an earlier leader's lease may
    * still be valid, or `to` is not a connected voter.
    */
-  transfer(to: MemberId): boolean {
-    const { configuration, connected, now, rules, delay } = this.#core;
-    if (this.#isTransferring) return false;
-    if (!rules.mayTransfer(this.lease.barrierUntil, now)) return false;
-    if (!votersOf(configuration).includes(to) || !connected.has(to)) return false;
+  transfer(to: MemberId, reason: string): boolean {
+    const core = this.#core;
+    const { now, delay } = core;
+    // Callers poll until their transfer has finished, so this refusal is not worth a line.
+    if (this.#transfer?.to === to) return false;
+    const refusal = this.#transferRefusal(to);
+    if (refusal !== undefined) {
+      core.debug?.(`cannot transfer the shard to ${core.nameOf(to)}, although ${reason}: ${refusal} (E9)`);
+      return false;
+    }
+    core.debug?.(`begins a transfer to ${core.nameOf(to)}: ${reason}`);
     const stepMs = 2 * delay.timeoutFor(this.replication.progress(to)?.roundTripMs ?? 0);
     this.#transfer = { to, since: now, stepMs };
     this.#grants.recall();
     this.#tickTransfer();
     return true;
+  }
+
+  #transferRefusal(to: MemberId): string | undefined {
+    const { configuration, connected, now, rules } = this.#core;
+    if (this.#isTransferring) return 'another transfer is in progress';
+    if (!rules.mayTransfer(this.lease.barrierUntil, now)) return 'an earlier leader may still hold a lease';
+    if (!votersOf(configuration).includes(to)) return 'the target is not a voter';
+    return connected.has(to) ? undefined : 'the target is not connected';
   }
 
   /**
@@ -323,16 +390,23 @@ export class Leadership {
    * that wait.
    */
   #tickTransfer(): TickResult {
-    const { log, now, output, id, term } = this.#core;
+    const { log, now, output, id, term, connected, debug } = this.#core;
     const transfer = this.#transfer;
     if (transfer === undefined) return 'lead';
     const late = now >= this.#transferEndsAt;
     if (this.lease.relinquished) return late ? 'reelect' : 'lead';
-    if (this.replication.progress(transfer.to)?.match === log.lastIndex && this.#grants.isEmpty) {
+    const match = this.replication.progress(transfer.to)?.match;
+    if (match === log.lastIndex && this.#grants.isEmpty) {
+      debug?.(`gives up its lease, and tells ${this.#core.nameOf(transfer.to)} to campaign (E9)`);
       this.lease.relinquished = true;
       transfer.since = now;
       output.send({ type: 'timeoutNow', from: id, to: transfer.to, term });
-    } else if (late) this.#transfer = undefined;
+    } else if (late) {
+      debug?.(
+        `abandons the transfer to ${this.#core.nameOf(transfer.to)}: it is ${connected.has(transfer.to) ? 'connected' : 'disconnected'} and has stored index ${match ?? 0} of ${log.lastIndex}, and ${this.#grants.leaseholders.length} read leases remain (E9)`,
+      );
+      this.#transfer = undefined;
+    }
     return 'lead';
   }
 

@@ -12,6 +12,7 @@ import { Reads } from './reads.js';
 import { Recovery } from './recovery.js';
 import { Rules } from './rules.js';
 import type {
+  Debug,
   EntryId,
   FollowerStatus,
   LeaseGrant,
@@ -79,6 +80,16 @@ export class Raft {
     this.#reads = new Reads(this.#core);
   }
 
+  /** Prints a line about this shard, with its current term. */
+  get debug(): Debug | undefined {
+    return this.#core.debug;
+  }
+
+  /** Returns the name of a process, for {@link debug}. */
+  nameOf(id: MemberId): string {
+    return this.#core.nameOf(id);
+  }
+
   /** When `tick` has to be called. Each input and each `ready()` can change it. */
   get wakeAt(): Milliseconds {
     return Math.min(this.#leadership?.wakeAt ?? this.#election.deadline, this.#core.contacts.wakeAt);
@@ -117,8 +128,8 @@ export class Raft {
     this.#election.extendAfterPause();
     this.#recovery.update();
     const result = this.#leadership?.tick(waitsForDisks);
-    if (result === 'stepDown') this.#becomeFollower(this.#core.term, 0);
-    else if (result === 'reelect') this.#campaign(true);
+    if (typeof result === 'object') this.#resign(result.stepDown);
+    else if (result === 'reelect') this.#campaign(true, 'the target of its transfer has not won (E9)');
     else if (result === undefined && this.#core.now >= this.#election.deadline) this.#timedOut();
   }
 
@@ -131,7 +142,12 @@ export class Raft {
     if (message.to !== id || message.from === id) return;
     this.#core.contacts.reset(message.from);
     this.#election.heard(message.from);
-    if (message.term > this.#core.term && adoptsTerm(message)) this.#becomeFollower(message.term, 0);
+    if (message.term > this.#core.term && adoptsTerm(message)) {
+      this.debug?.(
+        `${this.leads ? 'steps down, and ' : ''}enters term ${message.term}: ${this.nameOf(message.from)} has sent a message of that term (${message.type})`,
+      );
+      this.#becomeFollower(message.term, 0);
+    }
     this.#dispatch(message);
   }
 
@@ -167,7 +183,7 @@ export class Raft {
     // The previous leader may have reported commits that never reached this log. Rule I4 would keep this peer
     // from campaigning without them, but a recovery accepts their loss.
     core.log.native.forgetReportedCommit();
-    this.#campaign(false);
+    this.#campaign(false, 'it continues the shard after the loss of a majority (L5)');
     return true;
   }
 
@@ -186,7 +202,9 @@ export class Raft {
    */
   endGenerations(now: Milliseconds, term: Term): void {
     this.#advance(now);
-    if (term > this.#core.term) this.#becomeFollower(term, 0);
+    if (term <= this.#core.term) return;
+    this.debug?.(`enters term ${term}: a majority was lost, so earlier leaders are fenced off (L4)`);
+    this.#becomeFollower(term, 0);
   }
 
   /** The newest configuration in the log, and whether it is committed. */
@@ -223,15 +241,15 @@ export class Raft {
   }
 
   /** Transfers leadership to `to` (rule E9). Returns false if that is not possible now, or if `to` is unreachable. */
-  transfer(now: Milliseconds, to: MemberId): boolean {
+  transfer(now: Milliseconds, to: MemberId, reason = 'it was asked to'): boolean {
     this.#advance(now);
-    return this.#leadership?.transfer(to) ?? false;
+    return this.#leadership?.transfer(to, reason) ?? false;
   }
 
   /** Campaigns without a pre-vote, for a driver that knows that the group has no leader. */
   campaign(now: Milliseconds): void {
     this.#advance(now);
-    if (this.#leadership === undefined && this.#election.electable) this.#campaign(false);
+    if (this.#leadership === undefined && this.#mayCampaign()) this.#campaign(false, 'the shard is new');
   }
 
   /** Whether the driver must call `ready()` after any applied entry, and not only after a new term or configuration. */
@@ -355,9 +373,9 @@ export class Raft {
   }
 
   /** Steps down immediately, because the disk failed, the machine was suspended or the store is faulted (rule E10). */
-  stepDown(now: Milliseconds): void {
+  stepDown(now: Milliseconds, reason = 'it was asked to'): void {
     this.#advance(now);
-    if (this.#leadership !== undefined) this.#becomeFollower(this.#core.term, 0);
+    if (this.#leadership !== undefined) this.#resign(reason);
     this.#election.postpone();
   }
 
@@ -499,7 +517,10 @@ export class Raft {
     const core = this.#core;
     invariant(core.role !== 'leader', 'one leader per term');
     invariant(core.leader === 0 || core.leader === message.from, 'one leader per term');
-    if (core.leader === 0) this.#becomeFollower(core.term, message.from);
+    if (core.leader === 0) {
+      core.debug?.(`follows ${core.nameOf(message.from)}, which leads this term`);
+      this.#becomeFollower(core.term, message.from);
+    }
     this.#promises.renew(core.now);
     this.#election.leaderHeard(message.type === 'heartbeat' && message.isResting);
     if (message.type === 'append') core.log.native.receive(core.now, message.body);
@@ -519,45 +540,66 @@ export class Raft {
   /** Campaigns immediately, for exactly the next term, because the leader is handing over to this peer (rule E9). */
   #onTimeoutNow(from: MemberId): void {
     const { role, leader } = this.#core;
-    if (role === 'follower' && leader === from && this.#election.electable) this.#campaign(true);
+    if (role !== 'follower' || leader !== from)
+      this.debug?.(`ignores a transfer from ${this.nameOf(from)}: this peer no longer follows it (E9)`);
+    else if (this.#mayCampaign()) this.#campaign(true, 'the leader is transferring the shard to it (E9)');
+  }
+
+  #mayCampaign(): boolean {
+    const obstacle = this.#election.whyNotElectable();
+    if (obstacle !== undefined) this.debug?.(`does not campaign: ${obstacle}`);
+    return obstacle === undefined;
   }
 
   #timedOut(): void {
+    this.#election.debugRound('times out in');
     this.#forgetLeader();
-    if (!this.#election.electable) {
+    if (!this.#mayCampaign()) {
       this.#election.postpone();
       return;
     }
+    this.debug?.('asks for pre-votes: it has no leader (E1)');
     this.#onVoteResult(this.#election.preCampaign());
   }
 
   /** Forgets a leader that has been silent for an election timeout, so that no more requests are sent to it. */
   #forgetLeader(): void {
-    if (this.#core.leader === 0) return;
-    this.#election.leaderTimedOut(this.#core.leader);
+    const { leader, connected } = this.#core;
+    if (leader === 0) return;
+    this.debug?.(
+      `gives up on the leader ${this.nameOf(leader)}: it is ${connected.has(leader) ? 'connected, but' : 'disconnected, and'} has been silent for ${this.#election.leaderSilentMs} ms (E1)`,
+    );
+    this.#election.leaderTimedOut(leader);
     this.#core.leader = 0;
     this.#core.log.native.follow(this.#core.term, 0);
     this.#reads.fail();
   }
 
   #onVoteResult(result: VoteResult): void {
+    if (result === 'pending') return;
+    this.#election.debugRound(result === 'won' ? 'wins' : 'loses');
     if (result === 'lost') {
       this.#election.lost();
       if (this.#core.role === 'candidate') this.#becomeFollower(this.#core.term, 0);
       return;
     }
-    if (result !== 'won') return;
-    if (this.#election.finish() === 'preVote') this.#campaign(false);
+    if (this.#election.finish() === 'preVote') this.#campaign(false, 'it has won the pre-vote (E1)');
     else this.#becomeLeader();
   }
 
   /** E2: starts a new term and votes for this peer. */
-  #campaign(transfer: boolean): void {
+  #campaign(transfer: boolean, reason: string): void {
     this.#becomeFollower(this.#core.term + 1, 0);
+    this.debug?.(`campaigns, as soon as its own vote is on disk: ${reason}`);
     this.#core.role = 'candidate';
     this.#core.vote = this.#core.id;
     this.#core.output.setHardState({ term: this.#core.term, vote: this.#core.vote });
     this.#election.campaign(transfer);
+  }
+
+  #resign(reason: string): void {
+    this.debug?.(`steps down: ${reason}`);
+    this.#becomeFollower(this.#core.term, 0);
   }
 
   /**
@@ -588,6 +630,12 @@ export class Raft {
     core.role = 'leader';
     core.leader = core.id;
     core.contacts.clear();
+    const waitMs = Math.ceil(this.#election.barrierUntil - core.now);
+    core.debug?.(
+      waitMs > 0
+        ? `leads, but commits nothing for ${waitMs} ms: an earlier leader may still hold a lease (E7)`
+        : 'leads, and may commit immediately: no earlier lease remains (E7)',
+    );
     this.#leadership = new Leadership(core, this.#reads, this.#promises, this.#election.barrierUntil);
     this.#leadership.extendLease();
   }
@@ -601,6 +649,7 @@ export class Raft {
     const until = lease?.until ?? 0;
     if (lease !== undefined) this.#follower.setFreshAt(until > 0 ? this.#core.now : lease.confirmedAt);
     if (until === this.#reportedLeaseUntil) return undefined;
+    if (until === 0 || this.#reportedLeaseUntil === 0) this.#leadership?.debugLease();
     this.#reportedLeaseUntil = until;
     return until;
   }

@@ -269,6 +269,9 @@ export interface Limits {
   readonly readsMax: number;
 }
 
+/** Prints a decision and its reason, for `NODE_DEBUG=holdfast`. The line must not contain keys, values or secrets. */
+export type Debug = (line: string) => void;
+
 /** Options of a Raft core, and the state recovered from storage. */
 export interface RaftOptions {
   /** Overrides individual values of `LIMITS`. */
@@ -285,6 +288,11 @@ export interface RaftOptions {
   readonly leaseReads?: boolean;
   /** E16: whether this process is `leader` or one of its standbys, and can do with few heartbeats. Default: false. */
   readonly allowsRest?: (leader: MemberId) => boolean;
+  readonly debug?: Debug | undefined;
+  /** For `debug`: returns the name of a process that the configuration does not list. */
+  readonly nameOf?: (id: MemberId) => string | undefined;
+  /** For `debug`: returns what the driver knows about a voter that does not reply, such as that its disk is full. */
+  readonly remarkOn?: (id: MemberId, name: string) => string | undefined;
   /** The current time. */
   readonly now: Milliseconds;
   readonly hardState: HardState;

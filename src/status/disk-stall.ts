@@ -23,6 +23,9 @@ export const DISK_WAIT_TEXTS: Readonly<Record<DiskWait, string>> = {
   hung: 'the disk is not responding. Check the volume and the kernel log',
 };
 
+/** Returns the cause of a wait, without its remedy. */
+export const diskWaitCause = (wait: DiskWait): string => DISK_WAIT_TEXTS[wait].replace(/\. .*/, '');
+
 /** The way out if there is no space to free. The restart discards the unacknowledged writes that block the log. */
 const HOW_TO_EMPTY =
   'If the store itself has filled the disk and its data is expendable: stop all writers, restart the store, run FLUSHALL, and wait until the files have shrunk';

@@ -87,6 +87,8 @@ export class Cluster {
   wire: FullMessage[] = [];
   /** Told of every frame that leaves. */
   onSend: (message: FullMessage) => void = () => {};
+  /** The debug output of all cores. */
+  readonly debugLines: string[] = [];
   readonly #options: ClusterOptions;
   readonly #text = new TextEncoder();
   #drawn = 0;
@@ -149,6 +151,7 @@ export class Cluster {
       incomplete,
       hardState: disk.hardState,
       restarted: disk.restarted,
+      debug: (line: string) => this.debugLines.push(`p${id} ${line}`),
     };
     const partial = (core: Core) => new PartialHosting(core, { isOnRequest: true, isDropped: false });
     const raft = new Raft(options, undefined, this.#options.isPartialMode ? partial : undefined);

@@ -12,6 +12,8 @@ import { Cluster, type Filter } from './cluster.js';
  *     1 -> 2 vote term=1 ...
  *
  * `deliver` and `drop` take `from=1 to=2 type=vote,heartbeat without=3`, and `silently`.
+ * `run 100` lets 100 ms pass while it delivers, and takes the same filters.
+ * `debug` shows the debug output since the last `debug`, and `debug 1` only that of peer 1.
  */
 export class Transcript {
   #cluster = new Cluster();
@@ -43,9 +45,12 @@ export class Transcript {
           this.#lines.push(...lost.map((message) => `lost ${describe(message)}`));
       },
       pass: () => this.#cluster.pass(id),
+      run: () => this.#passDelivering(id, filter(words)),
       hold: () => this.#hold(words, false),
       release: () => this.#hold(words, true),
       crash: () => this.#cluster.crash(id),
+      'want-lease': () => this.#cluster.do(id, (raft) => raft.wantReadLease(now, true)),
+      'lose-power': () => this.#cluster.losePower(id, Number(words[1])),
       restart: () => this.#cluster.restart(id),
       disconnect: () => this.#cluster.disconnect(id),
       connect: () => this.#cluster.connect(id),
@@ -55,6 +60,7 @@ export class Transcript {
         for (const message of this.#cluster.wire) this.#lines.push(describe(message));
       },
       status: () => this.#status(),
+      debug: () => this.#debug(first),
     };
     const action = actions[name];
     if (action === undefined) throw new Error(`transcript: no command ${name}`);
@@ -68,6 +74,18 @@ export class Transcript {
   #deliver(words: readonly string[]): void {
     const delivered = this.#cluster.deliver(filter(words));
     if (!words.includes('silently')) this.#lines.push(...delivered.map(describe));
+  }
+
+  #passDelivering(ms: number, matches: Filter): void {
+    for (let passed = 0; passed < ms; passed += 5) {
+      this.#cluster.pass(5);
+      this.#cluster.deliver(matches);
+    }
+  }
+
+  #debug(peer: string): void {
+    const lines = this.#cluster.debugLines.splice(0);
+    if (peer !== 'silently') this.#lines.push(...lines.filter((line) => line.startsWith(`p${peer}`)));
   }
 
   /** `hold 2 disk`: writes of 2 wait; `hold 2 apply`: what is committed waits. */

@@ -3,6 +3,7 @@ import { EventEmitter } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import type { MessagePort, Worker } from 'node:worker_threads';
 import type { PeerPlatform } from '../../src/cluster/app/platform.js';
+import { prefixed } from '../../src/cluster/debug.js';
 import { DiscoveredList } from '../../src/cluster/discovery/discovered-list.js';
 import { FixedList } from '../../src/cluster/discovery/peer-list.js';
 import type { PartialModePlatform } from '../../src/cluster/partial/worker/partial-machine.js';
@@ -11,6 +12,7 @@ import { Presence } from '../../src/cluster/sharing/presence.js';
 import { PeerWorker } from '../../src/cluster/worker/peer-worker.js';
 import type { WorkerPlatform } from '../../src/cluster/worker/platform.js';
 import { native } from '../../src/native/addon.js';
+import type { Debug } from '../../src/raft/types.js';
 import { VirtualDiskThread } from './disk-thread.js';
 import { type Routes, VirtualLink } from './link.js';
 import { VirtualLock } from './lock.js';
@@ -37,11 +39,17 @@ export class VirtualPlatform {
     this.#presence = new Presence(disk.dir, process.pid);
   }
 
+  get #debug(): Debug | undefined {
+    const { world, peer } = this.#process;
+    return prefixed(world.debug, String(peer.id));
+  }
+
   /** Returns the platform of the application's thread. */
   ofApplication(): PeerPlatform {
     const process = this.#process;
     return {
       pid: process.pid,
+      debug: this.#debug,
       clock: process.clock,
       createKeyspaces: () => process.machines.map(({ id }) => id),
       mailbox: (...parts) => new VirtualMailbox(process, ...parts),
@@ -82,6 +90,7 @@ export class VirtualPlatform {
     return {
       ...this.#connections(setup),
       clock,
+      debug: prefixed(this.#debug, `[${setup.settings.self.name}]`),
       io: this.#files,
       openArchive: () => {
         if (world.archive === undefined) throw new Error('this schedule has no archive');

@@ -28,6 +28,14 @@ async function started(swarm: Partial<Swarm>) {
 }
 
 describe('simulated clusters', UNTIMED, () => {
+  it('show the debug output in a trace, which does not change the run', async () => {
+    const lines: string[] = [];
+    const options = { flavour: 'leaderTransfers' } as const;
+    const traced = await runSchedule(1, { ...options, trace: (line) => lines.push(line) });
+    expect(repeatable(traced)).toEqual(repeatable(await runSchedule(1, options)));
+    expect(lines.join('\n')).toMatch(/^[\d.]+ \d+ \[\S+\] shard 0 term \d+: wins the election after/m);
+  });
+
   it('let a deposed leader apply its commits while its read leases run', async () => {
     const { world, leader } = await started({ readers: { thinkMs: 30, writeShare: 0.5 } });
     const process = leader.process ?? expect.fail('no process');

@@ -320,6 +320,11 @@ export class World {
     return history;
   }
 
+  /** Adds the lines of `NODE_DEBUG=holdfast` to the trace, if there is one. Repetitions are not summarized. */
+  get debug(): ((line: string) => void) | undefined {
+    return this.#trace && ((line) => this.trace(() => line));
+  }
+
   trace(line: () => string): void {
     this.#trace?.(`${this.scheduler.now.toFixed(2)} ${line()}`);
   }

@@ -3,6 +3,7 @@
  * time: a standby may be promoted before `open()` has resolved, or after `close()` has begun.
  */
 import { invariant } from '../../raft/invariant.js';
+import type { Debug } from '../../raft/types.js';
 import type { Standby } from '../sharing/standby.js';
 
 /** How far the peer is between `open()` and the end of `close()`. */
@@ -41,10 +42,29 @@ const NEXT_ROLES: Readonly<Record<Role['name'], readonly Role['name'][]>> = {
   withdrawn: [],
 };
 
+/** What entering each role means, for the debug output. */
+const ROLE_TEXTS: Readonly<Record<Role['name'], string>> = {
+  entering: 'waits to enter its directory (W1)',
+  joining: 'joins as a standby, because another process has locked its directory (W1)',
+  standby: 'is a standby, and polls the lock of its directory (W2)',
+  promoting: 'begins its promotion, because it has the data and got the lock of its directory (W3)',
+  handingOver: 'hands its directory over, because a standby should run the store instead (W7)',
+  active: 'is an active process, not a standby',
+  withdrawn: 'will not be promoted, because it is closing, is faulted or has to start again',
+};
+
+const textOf = (role: Role): string =>
+  'reason' in role ? `${ROLE_TEXTS[role.name]}: ${role.reason}` : ROLE_TEXTS[role.name];
+
 /** Allows only the transitions in the tables above. */
 export class PeerState {
+  readonly debug: Debug | undefined;
   #phase: Phase = 'opening';
   #role: Role = { name: 'entering' };
+
+  constructor(debug?: Debug) {
+    this.debug = debug;
+  }
 
   get role(): Role {
     return this.#role;
@@ -67,6 +87,7 @@ export class PeerState {
 
   setPhase(phase: Phase): void {
     invariant(NEXT_PHASES[this.#phase].includes(phase), `a peer cannot go from ${this.#phase} to ${phase}`);
+    this.debug?.(`is ${phase}`);
     this.#phase = phase;
   }
 
@@ -74,6 +95,7 @@ export class PeerState {
     const from = this.#role.name;
     const to = role.name;
     invariant(from === to || NEXT_ROLES[from].includes(to), `a peer cannot go from ${from} to ${to}`);
+    if (this.debug !== undefined && textOf(role) !== textOf(this.#role)) this.debug(textOf(role));
     this.#role = role;
   }
 }

@@ -15,6 +15,7 @@ import type { StoreStatus } from '../../status/status.js';
 import type { Clock } from '../clock.js';
 import { LOST_CODES } from '../damage/repair.js';
 import { isDamage, rescue } from '../damage/rescue.js';
+import { prefixed } from '../debug.js';
 import { serveListPeers } from '../discovery/function-reader.js';
 import { failureOf } from '../failure.js';
 import { newId } from '../members/bootstrap.js';
@@ -68,7 +69,7 @@ export interface PeerDeps extends ClosingListener {
 
 /** One peer, from `open()` to `close()`. */
 export class Peer {
-  readonly state = new PeerState();
+  readonly state: PeerState;
   readonly clock: Clock;
   readonly shards: LocalShards;
   /** For requests and calls to the shard worker. */
@@ -98,6 +99,7 @@ export class Peer {
     this.#options = options;
     this.#deps = deps;
     this.clock = platform.clock;
+    this.state = new PeerState(prefixed(platform.debug, `[${options.self.name}]`));
     const listener: OptionListener = {
       onDifferences: (differences) => this.worker.tell('setOptionDifferences', differences),
       onWarning: (warning) => this.#event({ event: 'optionsDiffer', ...warning }),
@@ -274,6 +276,7 @@ export class Peer {
    * no other members: nothing can repair the files, and a replica has no leader to follow.
    */
   #decline(standby: Standby, failure: Failure): void {
+    this.state.debug?.(`declines its promotion: ${failure.code}: ${failure.message} (W3)`);
     if (FINAL_CODES.has(failure.code) || (LOST_CODES.has(failure.code) && this.isAlone)) {
       if (!this.#needsRescue(failure)) standby.directory.release();
       this.#fault(failure);

@@ -18,7 +18,7 @@ import type { BootstrapRecord } from '../../disk/identity.js';
 import type { ShardId } from '../../engine/router.js';
 import type { CheckedBackupOptions } from '../../options/backup.js';
 import type { WorkerSettings } from '../../options/open.js';
-import type { EntryId, MemberId, Milliseconds } from '../../raft/types.js';
+import type { Debug, EntryId, MemberId, Milliseconds } from '../../raft/types.js';
 import { archiveError } from '../archive/objects.js';
 import type { OpenArchive } from '../archive/thread.js';
 import { type Clock, repeat } from '../clock.js';
@@ -56,6 +56,7 @@ const PREVIOUS_WRITER =
 export interface BackupsDeps {
   readonly settings: WorkerSettings;
   readonly runId: string;
+  readonly debug?: Debug | undefined;
   readonly knownRuns?: KnownRuns | undefined;
   readonly directoryIdOf: (dir: string) => string | undefined;
   readonly clock: Clock;
@@ -470,6 +471,7 @@ export class Backups {
       endsByItself: true,
     };
     const wait = this.#ownWait ?? ofOther;
+    if (wait !== undefined) this.#deps.debug?.(`waits for the archive: ${wait.reason} (B5)`);
     if (!isDeepStrictEqual(wait, this.#told.wait)) this.#deps.emit({ event: 'archiveWait', wait });
     this.#told.wait = wait;
   }

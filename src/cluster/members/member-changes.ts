@@ -22,7 +22,7 @@ import {
   withoutVote,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
+import type { Debug, MemberId, Milliseconds } from '../../raft/types.js';
 import { diskStallOf } from '../../status/disk-stall.js';
 import type { Clock } from '../clock.js';
 import { isCurrent, readiestOf } from '../followers.js';
@@ -85,6 +85,8 @@ export class MemberChanges {
     if (shard === 0 && driver.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
     this.#noteAbsent(driver.leads ? configuration.members : [], clock.now());
     if (!driver.leads) return;
+    if (shard === 0 && driver.raft.debug !== undefined)
+      this.#debugWithheldVotes(driver.raft.debug, configuration);
     this.lead(configuration);
   }
 
@@ -95,6 +97,31 @@ export class MemberChanges {
     if (current.outgoing.length > 0) this.change(current, { ...current, outgoing: [] });
     else if (shard === 0) this.decide(current);
     else this.#follow(current, network.members);
+  }
+
+  /** Prints why the processes that are in line for a member's vote do not have it yet. */
+  #debugWithheldVotes(debug: Debug, current: Configuration): void {
+    const succession = this.succession(current);
+    for (const { id, name } of this.#deps.network.connected.values()) {
+      const member = current.members.find((one) => one.name === name);
+      const isWanted =
+        member === undefined
+          ? current.members.some((one) => succession.successorsOf(one).some((next) => next.id === id))
+          : member.id !== id;
+      if (!isWanted) continue;
+      const reason = this.#whyNoVote(succession, id, member);
+      if (reason !== undefined) debug(`does not make ${name} a voter yet: ${reason}`);
+    }
+  }
+
+  #whyNoVote(succession: Succession, id: MemberId, member: Member | undefined): string | undefined {
+    if (succession.departureOf(id) !== undefined) return 'it is closing (C12)';
+    if (member !== undefined && !succession.isVacant(member))
+      return 'the voter with its name is still running (C14)';
+    const unlisted = succession.whyUnlisted((process) => process.id === id);
+    if (unlisted !== undefined) return `${unlisted.reason} (C8)`;
+    if (this.#isStalled(id)) return 'its log cannot be written (C20)';
+    return this.hasData(id) ? undefined : 'it is still copying the data (C3)';
   }
 
   /**
@@ -484,7 +511,12 @@ export class MemberChanges {
     const before = votersOf(current);
     const after = votersOf(next);
     const isEqual = before.length === after.length && before.every((id) => after.includes(id));
-    if (!isEqual && !this.#isSafe(before, after)) return false;
+    const { raft } = this.#deps.driver;
+    if (!isEqual && !this.#isSafe(before, after)) {
+      const behind = () => after.filter((id) => !this.hasData(id)).map((id) => raft.nameOf(id));
+      raft.debug?.(`postpones a change of the voters: these have not caught up: ${behind().join(', ')} (C3)`);
+      return false;
+    }
     this.change(current, { ...next, outgoing: isEqual ? [] : before });
     return true;
   }
@@ -510,7 +542,8 @@ export class MemberChanges {
     const staying = votersOf(next);
     const candidates = votersOf(current).filter((id) => staying.includes(id) && network.isUp(id));
     const transferee = readiestOf(driver.raft, candidates.filter(this.hasData)) ?? candidates[0];
-    if (!staying.includes(self.id) && transferee !== undefined) driver.transfer(transferee);
+    if (!staying.includes(self.id) && transferee !== undefined)
+      driver.transfer(transferee, 'this peer is losing its vote (C6)');
     else if (staying.includes(self.id) || next.outgoing.length > 0) driver.change(next);
   }
 

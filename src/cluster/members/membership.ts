@@ -18,7 +18,7 @@ import { type ClusterFacts, type Hello, type Served, zeroId } from '../../net/ha
 import type { Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf, memberOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
-import type { MemberId } from '../../raft/types.js';
+import type { Debug, MemberId } from '../../raft/types.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 import {
   awaitsMajority,
@@ -41,6 +41,7 @@ const LISTED_RIVAL =
 
 /** The parts of a `Run` that a {@link Membership} uses. They are documented there. */
 export interface MembershipRun {
+  readonly debug?: Debug | undefined;
   readonly traits: Omit<Hello, 'clusterId' | 'address' | 'clusterVersion'>;
   readonly identity: Pick<Identity, 'rebootstrap' | 'members'> | undefined;
   readonly servedTime: { readonly served: Served | undefined } | undefined;
@@ -111,8 +112,16 @@ export class Membership {
    * dialed a reused address (rule I5).
    */
   get mayBootstrap(): boolean {
-    if (this.hasRecord || !this.#hasListened || this.run.traits.lostData) return false;
-    return this.#clustersWithVoters().every((clusterId) => this.#relationTo(clusterId) === 'foreign');
+    return !this.hasRecord && this.whyNotBootstrap() === undefined;
+  }
+
+  /** Returns why a process without a cluster will not bootstrap one. See {@link mayBootstrap}. */
+  whyNotBootstrap(): string | undefined {
+    if (this.run.traits.lostData) return 'it has lost data, and waits for the cluster to admit it (C10)';
+    if (!this.#hasListened) return 'it first listens for an existing cluster (L7)';
+    if (this.#clustersWithVoters().every((clusterId) => this.#relationTo(clusterId) === 'foreign'))
+      return undefined;
+    return 'it has no data, and waits to be admitted by the existing cluster that it has reached (C15)';
   }
 
   /** Returns the ids of the clusters that have a voter connected to this process. */
@@ -426,9 +435,16 @@ export class Membership {
   #admit(mayJoin: (id: MemberId) => boolean): void {
     if (!this.hasRecord) return;
     for (const peer of this.run.network.connected.values()) {
-      if (peer.clusterId !== zeroId || peer.isAdmitted || !mayJoin(peer.id)) continue;
+      if (peer.clusterId !== zeroId || peer.isAdmitted) continue;
+      if (!mayJoin(peer.id)) {
+        this.run.debug?.(
+          `does not admit ${peer.name}, which has no data: the cluster has no working majority (C15)`,
+        );
+        continue;
+      }
       const bootstrap = this.#withHistoryId();
       if (bootstrap === undefined) return;
+      this.run.debug?.(`admits ${peer.name}, which has no cluster yet (C4)`);
       peer.isAdmitted = true;
       this.run.network.listed.invite(peer.id, bootstrap);
     }
@@ -536,6 +552,9 @@ export class Membership {
   #setBootstrap(bootstrap: BootstrapRecord): void {
     const { versions } = this.run.traits;
     if (bootstrap.version > versions.newest) throw versionError(bootstrap.version, versions, 'the cluster');
+    this.run.debug?.(
+      `joins the cluster that was bootstrapped by ${bootstrap.members.map(({ name }) => name).join(', ')} (I5)`,
+    );
     this.run.storeBootstrap(bootstrap);
     this.#bootstrap = bootstrap;
     for (const peer of this.#peers) peer.offer = undefined;

@@ -26,6 +26,7 @@ const RESIGNING_MS = 3_000;
 export interface Move {
   readonly shard: ShardId;
   readonly to: MemberId;
+  readonly reason: string;
 }
 
 /** Picks the leadership transfers for this process. */
@@ -84,7 +85,12 @@ export class Placement {
       .sort((a, b) => reachOf(b) - reachOf(a));
     const detours = led.flatMap(({ shard, voters }) => {
       const [best] = better.filter(({ id }) => voters.includes(id));
-      return best === undefined ? [] : { shard, to: best.id };
+      if (best === undefined) return [];
+      return {
+        shard,
+        to: best.id,
+        reason: `the target reaches ${reachOf(best)} members, and this peer ${reach} (G7)`,
+      };
     });
     if (detours.length === 0) {
       this.#detourSinceMs = undefined;
@@ -119,7 +125,8 @@ export class Placement {
       );
       if (found === undefined) continue;
       this.#balancedAtMs = nowMs;
-      return [{ shard: found.shard, to }];
+      const reason = `this peer leads ${leads(self)} shards, and the target ${leads(to)} (G5)`;
+      return [{ shard: found.shard, to, reason }];
     }
     return [];
   }

@@ -15,7 +15,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ShardId } from '../../engine/router.js';
 import { rollCallGenerationOf } from '../../raft/generation.js';
-import type { EntryId, MemberId, Milliseconds, Position, Term } from '../../raft/types.js';
+import type { Debug, EntryId, MemberId, Milliseconds, Position, Term } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { PeerList } from '../discovery/peer-list.js';
 import type { Membership } from '../members/membership.js';
@@ -83,6 +83,7 @@ export interface RollCallArchive {
 /** Dependencies of a {@link RollCall}. */
 export interface RollCallDeps {
   readonly self: MemberId;
+  readonly debug?: Debug | undefined;
   /** False for a process with `replica: true`. */
   readonly mayLead: boolean;
   /**
@@ -424,7 +425,16 @@ export class RollCall {
     const shard = subject === 'bootstrap' ? undefined : this.#deps.shard(subject);
     if (subject !== 'bootstrap' && shard === undefined) return false;
     const present = this.#positionIn(subject);
-    if (term <= (present?.term ?? term) || !this.#rules.mayVote(position, present)) return false;
+    const name = subject === 'bootstrap' ? 'the bootstrap' : `shard ${subject}`;
+    if (term <= (present?.term ?? term) || !this.#rules.mayVote(position, present)) {
+      this.#deps.debug?.(
+        `refuses to vote in the roll call for ${name}: its leader, term or log has changed since it answered (L3)`,
+      );
+      return false;
+    }
+    this.#deps.debug?.(
+      `votes in the roll call for ${name}, in term ${term}: all ${roll.length} listed processes have answered (L3)`,
+    );
     if (subject === 'bootstrap') this.#bootstrapTerm = term;
     else this.#voted.add(subject);
     shard?.vote(term);

@@ -12,7 +12,7 @@ import type { Writable } from '../../platform/new-file.js';
 import { openPrivate } from '../../platform/private-files.js';
 import { directoryId } from '../../platform/system.js';
 import { Rules } from '../../raft/rules.js';
-import type { Limits } from '../../raft/types.js';
+import type { Debug, Limits } from '../../raft/types.js';
 import { checkRdb, loadFile, saveSnapshot, type Watched } from '../../rdb/index.js';
 import { translated } from '../../rdb/native-jobs.js';
 import { loadStream, saveStream } from '../../rdb/streams.js';
@@ -63,6 +63,8 @@ export interface SnapshotIo {
 export interface Platform {
   readonly clock: Clock;
   readonly io: SnapshotIo;
+  /** Starts each line with the name of this process. */
+  readonly debug?: Debug | undefined;
   /** The cluster versions that this release supports. */
   readonly versions: VersionRange;
   /** How many shards load their snapshots concurrently at startup. Default: 1. */

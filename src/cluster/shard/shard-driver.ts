@@ -183,7 +183,7 @@ export class ShardDriver {
       this.#deps.post({ type: 'event', event: { event: 'slowEntry', shard: this.shard, index } });
     // This leader's disk queue is full, so it cannot append any more entries. The followers have been committing
     // without the leader's disk, so one of them can take over and accept writes (rule E10).
-    if (this.#deps.log.full && this.leads) this.transfer(undefined);
+    if (this.#deps.log.full && this.leads) this.transfer(undefined, 'its disk queue is full (E10)');
     this.flush();
   }
 
@@ -255,9 +255,11 @@ export class ShardDriver {
    * Transfers leadership to `to`, or to the follower that can lead soonest. Returns whether a transfer
    * started.
    */
-  transfer(to: MemberId | undefined): boolean {
+  transfer(to: MemberId | undefined, reason?: string): boolean {
     const target = to ?? transfereeOf(this.raft);
-    const begun = target !== undefined && this.raft.transfer(this.#clock.now(), target);
+    if (target === undefined)
+      this.raft.debug?.('cannot transfer the shard: no other voter is replicating it');
+    const begun = target !== undefined && this.raft.transfer(this.#clock.now(), target, reason);
     this.flush();
     return begun;
   }
@@ -293,8 +295,8 @@ export class ShardDriver {
   }
 
   /** Steps down immediately. */
-  stepDown(): void {
-    this.raft.stepDown(this.#clock.now());
+  stepDown(reason?: string): void {
+    this.raft.stepDown(this.#clock.now(), reason);
     this.flush();
   }
 

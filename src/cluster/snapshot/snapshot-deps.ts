@@ -30,6 +30,8 @@ export interface SnapshotsDriver
   readonly hooks: Pick<ShardHooks, 'hasKeys' | 'lacksEntry' | 'beginsAnew' | 'snapshotFields'>;
   readonly raft: Pick<
     Raft,
+    | 'debug'
+    | 'nameOf'
     | 'status'
     | 'base'
     | 'compact'

@@ -151,6 +151,10 @@ export class SnapshotReceiver {
   }
 
   #begin(from: MemberId, offer: SnapshotOffer): void {
+    const { raft } = this.#deps.driver;
+    raft.debug?.(
+      `accepts the snapshot at index ${offer.entryId.index} from ${raft.nameOf(from)}: it has applied only index ${this.#deps.machine.applied} (S3)`,
+    );
     this.#deps.onBegun();
     const file = this.#takeSharedFile(offer);
     let draft: Draft;
@@ -305,6 +309,7 @@ export class SnapshotReceiver {
     }
     log.compact(entryId.index);
     await store.keepOnly(entryId);
+    driver.raft.debug?.(`has loaded the snapshot at index ${entryId.index}`);
     this.#acknowledge(incoming, 'done');
   }
 
@@ -428,6 +433,8 @@ export class SnapshotReceiver {
   }
 
   #refuse(to: MemberId, transfer: number, reason: string, state: SnapshotAck['state'] = 'refused'): void {
+    const { raft } = this.#deps.driver;
+    raft.debug?.(`refuses the snapshot from ${raft.nameOf(to)}: ${reason}`);
     this.#reply(to, encodeSnapshotRefusal(this.#deps.shard, { transfer, state, reason }));
   }
 

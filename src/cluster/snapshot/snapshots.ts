@@ -151,11 +151,16 @@ export class Snapshots {
     void this.health.verify();
     this.#usage.coverableBytes = this.#usage.coverableMs = 0;
     if (this.#taking !== undefined || this.receiver.isReceiving || now < this.#retryAtMs) return;
-    const isDue = this.isDue() || (this.health.damage !== undefined && budget.mayBeginSave);
+    const isReplacement = this.health.damage !== undefined && budget.mayBeginSave;
+    const reason = this.whyDue() ?? (isReplacement ? 'the last one is damaged (S9)' : undefined);
+    const isDue = reason !== undefined;
     // A snapshot that has failed may need the space of files that were retained for a follower that has since caught up.
     const mayTrim = this.#trimmedAt !== budget.compactions || (isDue && this.#retryAtMs > 0);
     if (mayTrim && driver.raft.base.index < log.base.index) this.#trim(log.base);
     if (!isDue) return;
+    driver.raft.debug?.(
+      `${store.isDurable ? 'takes a snapshot' : 'compacts its log'} at index ${machine.applied}, with ${log.bytes} bytes of log: ${reason}`,
+    );
     this.#isRequested = false;
     this.#usage.coverableBytes = this.#usage.coverableMs = 0;
     this.#dueFraction = this.#randomDueFraction();
@@ -273,22 +278,23 @@ export class Snapshots {
         this.refusals.delete(id);
   }
 
-  /** Returns whether this shard should take a snapshot now, and records how much of its log that would cover. */
-  protected isDue(): boolean {
+  /** Returns why this shard should take a snapshot now, if it should, and records how much of its log that would cover. */
+  protected whyDue(): string | undefined {
     const { shard, log, driver, machine, budget, isOutdated, fullVolume, clock } = this.#deps;
-    if (machine.applied <= log.base.index) return false;
-    if ((this.#isRequested || isOutdated(log.base)) && budget.mayBeginSave) return true;
-    if (this.isPostponed) return false;
+    if (machine.applied <= log.base.index) return undefined;
+    if ((this.#isRequested || isOutdated(log.base)) && budget.mayBeginSave)
+      return this.#isRequested ? 'one was requested' : 'the cluster version has risen';
+    if (this.isPostponed) return undefined;
     this.#freesVolume =
       !driver.applying && fullVolume?.prepareCompaction(clock.now(), machine.applied) === true;
-    if (this.#freesVolume) return true;
+    if (this.#freesVolume) return 'the volume is full';
     // A restarted peer has a long log, but has applied little of it. If all entries counted, it would take a
     // snapshot near the start of its log, which frees almost nothing.
     this.#usage.coverableBytes = Math.max(0, log.bytes - driver.raft.bytesAfter(machine.applied));
     // After a `FLUSHALL`, the log is cheap to replay, but each start would first load all the deleted keys.
     const deletedBytes = Math.max(0, this.#base.dataBytes - this.#usage.dataBytes);
     this.#usage.coverableMs = machine.workMsAfter(log.base.index) + loadMs(deletedBytes);
-    return budget.isDue(shard, this.#dueFraction);
+    return budget.isDue(shard, this.#dueFraction) ? 'the logs have outgrown their budget' : undefined;
   }
 
   /**
@@ -395,9 +401,10 @@ export class Snapshots {
 
   /** Declines to send a snapshot now, and tells the follower why. The Raft core asks again. */
   #refuse(to: MemberId): void {
-    const { shard, transport } = this.#deps;
+    const { shard, transport, driver } = this.#deps;
     const reason = `the leader cannot take a snapshot (${this.#failure.reason})`;
     const refusal = { transfer: NO_TRANSFER, state: 'refused', reason } as const;
+    driver.raft.debug?.(`sends no snapshot to ${driver.raft.nameOf(to)}: ${reason}`);
     this.refusals.set(to, refusal);
     // Notify once per failure. Raft asks several times a second, and a process that copies the shard for a save gives up
     // after a few refusals (H1).
@@ -537,6 +544,11 @@ export class Snapshots {
         source !== undefined && (await this.#reading(this.#stream(outgoing, source)).finally(source.close));
       if (isSent && (await outgoing.waitUntilDurable())) sent = source.entryId;
     } finally {
+      driver.raft.debug?.(
+        sent === undefined
+          ? `could not send a snapshot to ${driver.raft.nameOf(outgoing.to)}: ${outgoing.refusal?.reason ?? 'the transfer was interrupted'}`
+          : `${driver.raft.nameOf(outgoing.to)} has loaded the snapshot at index ${sent.index}`,
+      );
       this.outgoing.delete(outgoing.to);
       if (outgoing.refusal !== undefined) this.refusals.set(outgoing.to, outgoing.refusal);
       if (sent !== undefined) this.health.resetBackoff();
@@ -592,6 +604,9 @@ export class Snapshots {
     const { shard, self, driver } = this.#deps;
     const { transfer, to } = outgoing;
     const { entryId, sizeBytes } = source;
+    driver.raft.debug?.(
+      `offers the snapshot at index ${entryId.index} to ${driver.raft.nameOf(to)}: the log, which starts after index ${driver.raft.base.index}, would catch it up more slowly or not at all (S6)`,
+    );
     this.sent.set(to, entryId.index);
     outgoing.totalBytes = sizeBytes;
     const term = driver.raft.status().term;
@@ -661,6 +676,9 @@ export class Snapshots {
       const message = `a snapshot of shard ${this.#deps.shard}: ${messageOf(error)}`;
       if (isBug(error) || codeOf(error) === 'FAULTED') this.#deps.fault({ ...failureOf(error), message });
       else {
+        this.#deps.driver.raft.debug?.(
+          `takes no snapshot for ${this.#retryMs} ms: the last one has failed: ${messageOf(error)}`,
+        );
         this.#retryAtMs = this.#deps.clock.now() + this.#retryMs;
         this.#failure = { reason: messageOf(error), informed: new Set() };
         this.#deps.failed({

@@ -1,8 +1,8 @@
 import type { DiskThread } from '../../disk/disk-thread.js';
 import type { ShardId } from '../../engine/router.js';
 import { electorateOf, quorumOf } from '../../raft/configuration.js';
-import type { MemberId } from '../../raft/types.js';
-import { type DiskWait, describeDiskWait, diskWaitOf } from '../../status/disk-stall.js';
+import type { Debug, MemberId } from '../../raft/types.js';
+import { type DiskWait, describeDiskWait, diskWaitCause, diskWaitOf } from '../../status/disk-stall.js';
 import type { PostFromShard } from '../protocol.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
 import type { Network } from '../transport.js';
@@ -12,6 +12,7 @@ interface DiskWaitsDeps {
   readonly disk: DiskThread;
   readonly network: Network;
   readonly post: PostFromShard;
+  readonly debug: Debug | undefined;
 }
 
 const votersOf = ({ raft }: ShardDriver) => electorateOf(raft.members.configuration);
@@ -33,9 +34,12 @@ export class DiskWaits {
 
   /** Updates {@link own}, and reports a change to the peers. */
   checkOwn(now: number): void {
-    const { disk, network } = this.#deps;
+    const { disk, network, debug } = this.#deps;
     const before = this.own;
     this.own = diskWaitOf(disk.shortage, disk.checkProgress(now));
+    if (this.own !== undefined)
+      debug?.(`cannot store entries or votes, so its replies wait: ${diskWaitCause(this.own)} (E2)`);
+    else if (before !== undefined) debug?.('can store entries and votes again');
     if (this.own !== before) network.changed?.();
   }
 

@@ -72,6 +72,7 @@ export class ListedPeers {
     });
     this.rollCall = new RollCall({
       self: run.self.id,
+      debug: platform.debug,
       list: this.list,
       clock: platform.clock,
       network,

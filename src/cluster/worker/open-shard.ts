@@ -10,10 +10,12 @@ import { LIMITS } from '../../raft/limits.js';
 import { Log } from '../../raft/log.js';
 import { PartialHosting } from '../../raft/partial/partial-hosting.js';
 import { Raft } from '../../raft/raft.js';
-import type { RaftOptions } from '../../raft/types.js';
+import type { MemberId, RaftOptions } from '../../raft/types.js';
+import { diskWaitCause } from '../../status/disk-stall.js';
 import type { Work } from '../../status/progress.js';
 import type { Backups } from '../backup/backups.js';
 import { LogHealth } from '../damage/log-health.js';
+import { prefixed } from '../debug.js';
 import { timeOf } from '../entry-payload.js';
 import { failureOf } from '../failure.js';
 import type { LeaderReports } from '../leader-reports.js';
@@ -277,7 +279,7 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
 }
 
 function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOptions, 'log' | 'time'>): Raft {
-  const { clock, raft } = deps.platform;
+  const { clock, raft, debug } = deps.platform;
   const options = {
     ...parts,
     hardState: stored.hardState,
@@ -291,11 +293,27 @@ function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOpt
     startedAt: deps.setup.lockedAtMs,
     unsynced: isUnsynced(deps),
     incomplete: deps.incomplete,
+    debug: prefixed(debug, `shard ${deps.shard}`),
+    nameOf: (id: MemberId) => deps.network.connected.get(id)?.name,
+    remarkOn: (id: MemberId, name: string) => remarkOn(deps, id, name),
   };
   if (deps.bootstrap.copies === undefined)
     return new Raft({ ...options, allowsRest: (leader) => allowsRest(deps, leader) }, raft.rules);
   const held = { isOnRequest: isPartialMode(deps), isDropped: state?.isDropped ?? false };
   return new Raft(options, raft.rules, (core) => new PartialHosting(core, held));
+}
+
+/** Returns what else is known about a voter that may keep it from replying. */
+function remarkOn({ network, bootstrap }: ShardDeps, id: MemberId, name: string): string | undefined {
+  const peer = network.connected.get(id);
+  if (peer === undefined) {
+    const hasNamesake = [...network.connected.values()].some((other) => other.name === name);
+    return hasNamesake ? 'another process has its name, but not its data' : undefined;
+  }
+  if (peer.clusterId !== bootstrap.clusterId) return 'it has not joined this cluster';
+  const { diskWait, isClosing } = peer.report ?? {};
+  if (diskWait !== undefined) return `its log cannot be written: ${diskWaitCause(diskWait)}`;
+  return isClosing ? 'it is closing' : undefined;
 }
 
 /** Whether `leader` has this process's directory, and the application does not depend on `staleness()` (rule E16). */

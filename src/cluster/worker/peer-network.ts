@@ -3,8 +3,8 @@ import type { MemberReply, MemberRequest } from '../../engine/member-requests.js
 import type { ShardId } from '../../engine/router.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import { type Configuration, type Member, versionOf } from '../../raft/configuration.js';
-import type { Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.js';
-import type { Work } from '../../status/progress.js';
+import type { Debug, Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.js';
+import { type Work, workText } from '../../status/progress.js';
 import type { RespPort } from '../../status/status.js';
 import { repeat } from '../clock.js';
 import { KnownMembers } from '../members/known-members.js';
@@ -124,12 +124,28 @@ export class PeerNetwork implements Network {
     // If only our own connection to a member failed, no new report will bring its address.
     if (!this.known.members?.every(({ id }) => id === self.id || this.isUp(id))) this.sockets.dial();
     if (!this.placement.isLeaving) this.reports.tick();
-    for (const { shard, to } of moves) worker.transfer(shard, to);
+    for (const { shard, to, reason } of moves) worker.transfer(shard, to, reason);
     membership.admit();
     this.listed.join();
     this.listed.declineOffers();
     this.subscribers.send();
     this.listed.report();
+    if (platform.debug !== undefined) this.#debugWaits(platform.debug);
+  }
+
+  /** Prints what keeps this process out of elections. Without open shards, it has no Raft core that could say so. */
+  #debugWaits(debug: Debug): void {
+    const { membership, worker } = this.run;
+    const { wait, rollCall } = this.listed;
+    const [work] = this.work;
+    if (!membership.hasRecord) {
+      const missing =
+        rollCall.wait?.for === 'answers' ? `; missing: ${rollCall.wait.addresses.join(', ')}` : '';
+      const reason = membership.whyNotBootstrap() ?? `a new one needs every process in peers (L7)${missing}`;
+      debug(`belongs to no cluster yet, so it neither votes nor campaigns: ${reason}`);
+    } else if (worker.rollCallShard(0) === undefined)
+      debug(`neither votes nor campaigns until its shards have started${work ? `: ${workText(work)}` : ''}`);
+    if (wait !== undefined) debug(`waits: ${wait.reason}`);
   }
 
   /** Tells a pending `open()` how far this process, the members and its directory's active process have come (rule S7). */
@@ -162,6 +178,7 @@ export class PeerNetwork implements Network {
 
   up(peer: ConnectedPeer): void {
     const { run } = this;
+    run.debug?.(`is connected to ${peer.name}`);
     this.connected.set(peer.id, peer);
     // With the old count, a new standby would mask an absent one.
     if (peer.waiting !== undefined) this.roster.liveStandbys = this.sockets.standbys?.countLiveOthers() ?? 0;

@@ -2,6 +2,7 @@ import { Identity } from '../../disk/identity.js';
 import { checkCanListen } from '../../net/address-in-use.js';
 import { Link, type LinkOptions } from '../../net/link.js';
 import type { WorkerSettings } from '../../options/open.js';
+import { prefixed, processDebug } from '../debug.js';
 import { peerListOf } from '../discovery/index.js';
 import { newId } from '../members/bootstrap.js';
 import { ServedTime } from '../members/served-time.js';
@@ -33,6 +34,7 @@ export interface WorkerPlatform extends Platform {
 /** Returns the real clocks, sockets, DNS and files. */
 export const workerPlatformOf = ({ settings }: WorkerSetup): WorkerPlatform => ({
   ...(settings.copies === undefined ? processPlatform : partialModePlatform),
+  debug: prefixed(processDebug, `[${settings.self.name}]`),
   list: peerListOf,
   directorySocket: directorySocketOf,
   checkCanListen,

@@ -15,6 +15,7 @@ import {
   versionOf,
 } from '../../raft/configuration.js';
 import { invariant } from '../../raft/invariant.js';
+import type { Debug } from '../../raft/types.js';
 import type { StoreEvents } from '../../status/events.js';
 import type { RescueSource } from '../damage/rescue-writer.js';
 import { failureOf } from '../failure.js';
@@ -68,6 +69,7 @@ export interface Lasting {
 export class Run {
   readonly setup: WorkerSetup;
   readonly platform: WorkerPlatform;
+  readonly debug: Debug | undefined;
   readonly self: Member;
   /** The fields of this run's hello that never change. */
   readonly traits: MembershipRun['traits'];
@@ -96,6 +98,7 @@ export class Run {
   ) {
     this.setup = setup;
     this.platform = platform;
+    this.debug = platform.debug;
     this.lasting = lasting;
     this.#kept = inherited?.kept;
     const identity = inherited ? inherited.identity : this.#openIdentity();
@@ -245,6 +248,7 @@ export class Run {
 
   /** Reports a refused connection, in either direction. */
   reportRefusal(name: string | undefined, { code, message }: Failure): void {
+    this.debug?.(`a connection with ${name ?? 'an unidentified process'} was refused: ${code}: ${message}`);
     this.emit({ event: 'refused', name, code, message });
   }
 

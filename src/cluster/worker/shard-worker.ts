@@ -137,7 +137,7 @@ export class ShardWorker {
       fail: (error) => this.fault(failureOf(error)),
     });
     this.disk = platform.disk(diskOptionsOf(setup, post));
-    this.#diskWaits = new DiskWaits({ dir, disk: this.disk, network, post });
+    this.#diskWaits = new DiskWaits({ dir, disk: this.disk, network, post, debug: platform.debug });
     this.backups = new Backups({
       ...platform,
       settings: setup.settings,
@@ -313,12 +313,12 @@ export class ShardWorker {
    * Starts a leadership transfer if this peer leads the shard, and returns whether it started. Without `to`, picks the
    * voter that could serve soonest.
    */
-  transfer(shard: ShardId, to: MemberId | undefined): boolean {
+  transfer(shard: ShardId, to: MemberId | undefined, reason?: string): boolean {
     let hasBegun = false;
     this.#guard(() => {
       const driver = this.driver(shard);
       const target = to ?? (driver && this.#transfereeOf(driver));
-      hasBegun = target !== undefined && driver?.transfer(target) === true;
+      hasBegun = target !== undefined && driver?.transfer(target, reason) === true;
     });
     return hasBegun;
   }
@@ -533,7 +533,8 @@ export class ShardWorker {
 
   #transferLeadership(driver: ShardDriver): void {
     const transferee = this.#transfereeOf(driver);
-    if (transferee !== undefined) this.#try(() => driver.transfer(transferee));
+    if (transferee !== undefined)
+      this.#try(() => driver.transfer(transferee, 'it is closing or handing over'));
   }
 
   /**
@@ -604,6 +605,7 @@ export class ShardWorker {
   fault(failure: Fault): void {
     if (this.#faulted) return;
     this.#faulted = true;
+    this.#platform.debug?.(`stops all shards: ${failure.code}: ${failure.message}`);
     if (!isDamage(failure)) this.#doubt = failure.message;
     else if ([...this.#shards.values()].some(({ snapshots }) => snapshots.isReceiving))
       this.#doubt = 'this process was still loading a snapshot';
@@ -649,7 +651,7 @@ export class ShardWorker {
     const wasSuspended = this.#wasSuspended();
     const now = this.#platform.clock.now();
     for (const { driver, upkeep, logHealth, snapshots, members, versions } of this.#shards.values()) {
-      if (wasSuspended) driver.stepDown();
+      if (wasSuspended) driver.stepDown('the machine was suspended (E10)');
       if (maintains) driver.hooks.maintain();
       if (maintains) for (const part of [upkeep, logHealth, snapshots, members, versions]) part.tick();
       if (maintains && driver.isSettling) this.alarm.resetBackoff();

@@ -124,6 +124,7 @@ export class Sockets {
         linkStallMs: Math.max(limits.linkStallMs, 3 * setup.settings.timers.heartbeatMs),
       },
       random: Math.random,
+      debug: platform.debug,
       hello: () => {
         const { active } = this;
         const waiting = active === undefined ? undefined : { active, pid: setup.pid };
@@ -137,6 +138,9 @@ export class Sockets {
       onUp: (id, hello) =>
         this.#network.up(connectedPeerOf(hello, platform.clock.now(), this.link?.hostOf(id))),
       onDown: (peer, reason) => {
+        platform.debug?.(
+          `has lost its connection to ${this.#network.connected.get(peer)?.name}: ${reason?.message ?? 'it was closed, or replaced by a new one'}`,
+        );
         this.#network.down(peer);
         if (reason?.code === CLONED && !membership.hasYielded)
           this.#run.fail(new HoldfastError('FOREIGN', reason.message));

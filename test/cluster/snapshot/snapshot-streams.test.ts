@@ -136,6 +136,8 @@ class Peer {
           return 'refused';
         },
         snapshotAbandoned: () => note('abandoned'),
+        debug: undefined,
+        nameOf: String,
       },
     };
   }

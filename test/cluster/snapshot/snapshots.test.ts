@@ -132,6 +132,8 @@ const setUp = (overrides: Overrides = {}) => {
           return entryId.index > state.applied ? 'dropLog' : 'refused';
         },
         snapshotAbandoned: () => note('abandoned'),
+        debug: undefined,
+        nameOf: String,
       },
     },
     machine: {

@@ -68,8 +68,9 @@ export class PartialModeSnapshots extends Snapshots {
     this.attempts = { ...this.attempts, refusal };
   }
 
-  protected override isDue(): boolean {
-    return super.isDue() || (this.#isDropUnsaved && this.#hosting.isDropped);
+  protected override whyDue(): string | undefined {
+    const hasDropped = this.#isDropUnsaved && this.#hosting.isDropped;
+    return super.whyDue() ?? (hasDropped ? 'it has dropped its copy of the shard (H7)' : undefined);
   }
 
   protected override removeEntries(entryId: EntryId): void {
