@@ -78,7 +78,7 @@ export interface WorkerCalls {
    * Called once all shards have caught up. Resolves when this process is a voter, or is not in line to become one (C13),
    * and has the subscriber counts (W8). `standbys` is how many open processes are expected to connect to its directory socket.
    */
-  joined(standbys: number): Promise<void>;
+  waitUntilJoined(standbys: number): Promise<void>;
   /**
    * Makes this in-memory replica take over the identity and log files in its data directory, now that it has the
    * directory lock (rule W3). Resolves to undefined on success, or to the reason why it remains a replica.
@@ -110,7 +110,7 @@ export interface WorkerCalls {
   /** Polled after a fault: the first call starts saving the memory into the rescue file in `dir` (rule S11). */
   rescue(dir: string): RescueProgress;
   /** Uploads the last writes to the archive on close (rule B8). Resolves to the reason if the upload is incomplete. */
-  flush(timeoutMs: number, isLastCopy: boolean): Promise<string | undefined>;
+  uploadFinalWrites(timeoutMs: number, isLastCopy: boolean): Promise<string | undefined>;
   /** Faults the store because another thread has failed. */
   fault(failure: Fault): void;
   /** Shuts the worker down. The worker posts `stopped` before it exits. */
@@ -423,7 +423,7 @@ export interface WorkerSetup {
   /** The shared memory in which fsync latency is recorded. */
   readonly syncDurations?: Durations;
   /** The message port to the RESP worker, if there is one. */
-  readonly respPort?: MessagePort | undefined;
+  readonly respWorkerPort?: MessagePort | undefined;
   /** The message port through which the worker calls the `peers` option, if that is a function. */
   readonly listPort?: MessagePort | undefined;
   readonly secret?: SecretKeys | undefined;
@@ -433,7 +433,7 @@ export interface WorkerSetup {
   /** Whether `open()` is pending and can start over, so that rule S8 applies. */
   readonly dropsStaleKeys?: boolean;
   /** Set while another process holds the directory lock. `settings` then describe a replica (rule W1). */
-  readonly joined?:
+  readonly standbyOf?:
     | { readonly dir: string; readonly identity: StoredIdentity; readonly backup?: WorkerSettings['backup'] }
     | undefined;
 }

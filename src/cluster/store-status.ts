@@ -24,7 +24,7 @@ export function storeStatusOf(
     address: (namesakes.find((peer) => peer.id === id) ?? namesakes[0])?.address ?? '',
     ...(peers.some((peer) => peer.id === id && peer.isStandby) && { isStandby: true }),
     shards,
-    peers: withoutWaiting(peers).map(peerStatusOf),
+    peers: withoutStandbys(peers).map(peerStatusOf),
     version: version ?? { current: 0, available: 0, blockedBy: [] },
     ...(backup && { backup }),
     ...(copies !== undefined && { placement: { copies, moves, storedTable } }),
@@ -37,7 +37,7 @@ export function storeStatusOf(
  * Filters out standbys (processes waiting for a directory lock), so that processes which share a directory appear as a
  * single peer (rule W8).
  */
-export function withoutWaiting(peers: readonly PeerInfo[]): PeerInfo[] {
+export function withoutStandbys(peers: readonly PeerInfo[]): PeerInfo[] {
   return peers.filter(({ isStandby }) => !isStandby);
 }
 

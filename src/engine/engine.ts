@@ -43,9 +43,14 @@ export class StoreReads extends MeteredReads<string> {
   readonly #staleness: () => number;
 
   /** @internal */
-  constructor(strings: ReadHandle<string>, buffers: ReadHandle<Buffer>, why: Why, staleness: () => number) {
-    super({ handle: strings, bytes: false, refusal: why });
-    this.bytes = new MeteredReads({ handle: buffers, bytes: true, refusal: why }, this[METER]);
+  constructor(
+    strings: ReadHandle<string>,
+    buffers: ReadHandle<Buffer>,
+    readError: ReadErrorFactory,
+    staleness: () => number,
+  ) {
+    super({ handle: strings, bytes: false, refusal: readError });
+    this.bytes = new MeteredReads({ handle: buffers, bytes: true, refusal: readError }, this[METER]);
     this.#staleness = staleness;
   }
 
@@ -62,7 +67,7 @@ export class StoreReads extends MeteredReads<string> {
 }
 
 /** Returns the error to throw if this process may not read the key now. */
-export type Why = (key: Argument | undefined) => HoldfastError;
+export type ReadErrorFactory = (key: Argument | undefined) => HoldfastError;
 
 /** The data that another thread needs to use a store. */
 export interface Attachment {

@@ -22,9 +22,9 @@ export class EngineParts {
   constructor(engine: Engine, name: string) {
     this.#engine = engine;
     this.#name = name;
-    const why = () => refusalOf(engine.kind, 'reads');
+    const readError = () => refusalOf(engine.kind, 'reads');
     this.local =
-      engine.data?.local ?? new StoreReads(NO_READS, NO_READS, why, () => Number.POSITIVE_INFINITY);
+      engine.data?.local ?? new StoreReads(NO_READS, NO_READS, readError, () => Number.POSITIVE_INFINITY);
     this.leased = engine.data?.leased ?? this.local;
   }
 

@@ -1,5 +1,5 @@
 import type { Core } from './core.js';
-import type { Promises } from './lease.js';
+import type { VoterLease } from './lease.js';
 import { CAMPAIGN_DELAY_MS, LATE_MS } from './limits.js';
 import type { Recovery } from './recovery.js';
 import type { EntryId, MemberId, Milliseconds, PreVote, PreVoteReply, Vote, VoteReply } from './types.js';
@@ -31,7 +31,7 @@ const endOf = ({ index, term }: EntryId): string => `index ${index} of term ${te
 /** Campaigns and votes (E1 to E6). Returns the result of a round; `Raft` changes the role. */
 export class Election {
   readonly #core: Core;
-  readonly #promises: Promises;
+  readonly #voterLease: VoterLease;
   readonly #recovery: Recovery;
   #phase: 'none' | 'preVote' | 'vote' = 'none';
   /** E1: the number of the pre-vote round. Late replies to an earlier round are ignored. */
@@ -55,9 +55,9 @@ export class Election {
   /** Whether {@link extendAfterPause} has already moved the deadline since the last message of a leader. */
   #isExtended = false;
 
-  constructor(core: Core, promises: Promises, recovery: Recovery) {
+  constructor(core: Core, voterLease: VoterLease, recovery: Recovery) {
     this.#core = core;
-    this.#promises = promises;
+    this.#voterLease = voterLease;
     this.#recovery = recovery;
     // A single voter has no leader to wait for, so it campaigns in its first tick.
     this.#deadline = core.votes && core.peers.length === 0 ? core.now : this.#timeout();
@@ -289,7 +289,7 @@ export class Election {
     const { id, output } = this.#core;
     if (this.#phase !== 'vote' || this.#votes.has(id) || !output.hardStateDurable) return 'pending';
     this.#deadline = this.#voteTimeout();
-    return this.#granted(id, this.#promises.remaining);
+    return this.#granted(id, this.#voterLease.remaining);
   }
 
   /**
@@ -388,7 +388,7 @@ export class Election {
       to: message.from,
       term: core.term,
       granted,
-      promiseRemaining: granted ? this.#promises.remaining : 0,
+      promiseRemaining: granted ? this.#voterLease.remaining : 0,
     });
   }
 

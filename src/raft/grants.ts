@@ -1,5 +1,5 @@
 import type { Core } from './core.js';
-import type { Lease, Promises } from './lease.js';
+import type { Lease, VoterLease } from './lease.js';
 import { GRANT_PAUSE_MS } from './limits.js';
 import type { Replication } from './replication.js';
 import type { HeartbeatReply, LeaseReturn, LogIndex, MemberId, Milliseconds } from './types.js';
@@ -28,7 +28,7 @@ export class Grants {
   readonly #core: Core;
   readonly #lease: Lease;
   readonly #replication: Replication;
-  readonly #promises: Promises;
+  readonly #voterLease: VoterLease;
   readonly #grants = new Map<MemberId, Grant>();
   /** Lease requests waiting for a quorum to acknowledge the heartbeat that they replied to. */
   readonly #requests = new Map<MemberId, HeartbeatReply>();
@@ -42,11 +42,11 @@ export class Grants {
    */
   #dueIndex: LogIndex;
 
-  constructor(core: Core, lease: Lease, replication: Replication, promises: Promises) {
+  constructor(core: Core, lease: Lease, replication: Replication, voterLease: VoterLease) {
     this.#core = core;
     this.#lease = lease;
     this.#replication = replication;
-    this.#promises = promises;
+    this.#voterLease = voterLease;
     this.#sample = { index: 0, at: core.now };
     this.#dueIndex = lease.noopIndex;
   }
@@ -163,7 +163,7 @@ export class Grants {
     const previous = this.#grants.get(to);
     this.#debugOnce(to, 'grants a read lease to', 'it is reading, and keeps up (F1)');
     this.#set(to, { until, repliedAt: Math.max(repliedAt, previous?.repliedAt ?? repliedAt) });
-    this.#promises.cover(until);
+    this.#voterLease.cover(until);
     // Entries up to `match` can commit without another acknowledgement from the leaseholder. The leaseholder normally
     // has them already, but it may have restarted from an older copy of its disk without the leader knowing yet (rule
     // I4). So the grant's index covers them too.

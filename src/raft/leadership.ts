@@ -2,7 +2,7 @@ import { CommitHistory } from './commit-history.js';
 import { type Configuration, checkChange, encodeConfiguration, votersOf } from './configuration.js';
 import type { Core } from './core.js';
 import { Grants } from './grants.js';
-import { Lease, type Promises } from './lease.js';
+import { Lease, type VoterLease } from './lease.js';
 import { ALONE_MS, LATE_MS, MIN_BYTES_PER_MS, restHeartbeatMs } from './limits.js';
 import { Condition, Field } from './native-log.js';
 import type { Reads } from './reads.js';
@@ -53,7 +53,7 @@ export class Leadership {
    * Appends the term's no-op entry and starts replicating immediately. Nothing commits before `barrierUntil`, by which
    * time the leases of earlier leaders have expired (rule E7).
    */
-  constructor(core: Core, reads: Reads, promises: Promises, barrierUntil: Milliseconds) {
+  constructor(core: Core, reads: Reads, voterLease: VoterLease, barrierUntil: Milliseconds) {
     this.#core = core;
     this.#reads = reads;
     this.#commitMovedAt = Math.max(core.now, barrierUntil);
@@ -61,7 +61,7 @@ export class Leadership {
     core.log.native.lead(barrierUntil);
     this.lease = new Lease(core, core.log.lastIndex + 1, barrierUntil);
     this.replication = new Replication(core, this.lease);
-    this.#grants = new Grants(core, this.lease, this.replication, promises);
+    this.#grants = new Grants(core, this.lease, this.replication, voterLease);
     this.#tickedAt = core.now;
     core.log.append(core.now, 'noop', core.time());
     this.#heartbeatAt = core.hosting.firstHeartbeatAt(() => this.#nextHeartbeat());

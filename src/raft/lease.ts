@@ -8,7 +8,7 @@ import type { LogIndex, MemberId, Milliseconds, RaftOptions } from './types.js';
  * successor commits. This class tracks when the last such promise expires. A new term does not reset it, because an
  * earlier leader may still be serving reads (section 2.3).
  */
-export class Promises {
+export class VoterLease {
   readonly #core: Core;
   #until: Milliseconds = Number.NEGATIVE_INFINITY;
   /**
@@ -91,7 +91,7 @@ export class Lease {
    */
   setFollowers(count: number): void {
     this.noteWork();
-    if (this.#isAlone) this.#renewAlone();
+    if (this.#isAlone) this.#renewWithoutAcks();
     this.#isAlone = count === 0;
   }
 
@@ -115,12 +115,12 @@ export class Lease {
    * normal length, so a grant within the long lease would let another standby serve stale reads.
    */
   noteWork(): void {
-    if (this.#isResting) this.#renewAlone();
+    if (this.#isResting) this.#renewWithoutAcks();
     this.#isResting = false;
     this.#busyAt = this.#core.now;
   }
 
-  #renewAlone(): void {
+  #renewWithoutAcks(): void {
     this.#supported = true;
     this.#base = this.#waitingSince = this.#core.now;
   }
@@ -135,7 +135,7 @@ export class Lease {
   extend(ackedAt: (id: MemberId) => Milliseconds): void {
     // A leader with a long lease ticks rarely. That interval must not be measured as network delay (rule E13).
     if (this.isLong) {
-      this.#renewAlone();
+      this.#renewWithoutAcks();
       return;
     }
     const { configuration, rules, id, now, delay, timers } = this.#core;

@@ -5,7 +5,7 @@ import { Follower } from './follower.js';
 import type { Hosting } from './hosting.js';
 import { invariant } from './invariant.js';
 import { type FollowerReply, Leadership } from './leadership.js';
-import { Promises } from './lease.js';
+import { VoterLease } from './lease.js';
 import { checkTimers } from './limits.js';
 import { Field } from './native-log.js';
 import { Reads } from './reads.js';
@@ -44,7 +44,7 @@ function adoptsTerm(message: Message): boolean {
 /**
  * One member of a Raft group, with leader leases as specified in docs/consensus.md.
  *
- * Its parts are `Election` (votes), `Leadership` (one term as leader), `Follower`, `Promises` (the voter's side of the
+ * Its parts are `Election` (votes), `Leadership` (one term as leader), `Follower`, `VoterLease` (the voter's side of the
  * lease) and `Reads`. `Leadership` has `Lease`, `Replication` and `Grants`, and `Follower` has `ReadLease`.
  * They share the state in `Core` and write to `Output`. `Rules` contains the decisions about votes, leases and members.
  * Only this class changes roles and terms. The entries, their replication and their commit belong to the native `Log`.
@@ -56,7 +56,7 @@ function adoptsTerm(message: Message): boolean {
  */
 export class Raft {
   readonly #core: Core;
-  readonly #promises: Promises;
+  readonly #voterLease: VoterLease;
   readonly #recovery: Recovery;
   readonly #election: Election;
   readonly #follower: Follower;
@@ -73,9 +73,9 @@ export class Raft {
   constructor(options: RaftOptions, rules: Rules = new Rules(), newHosting?: (core: Core) => Hosting) {
     checkTimers(options.timers);
     this.#core = new Core(options, rules, newHosting);
-    this.#promises = new Promises(this.#core, options);
+    this.#voterLease = new VoterLease(this.#core, options);
     this.#recovery = new Recovery(this.#core, options);
-    this.#election = new Election(this.#core, this.#promises, this.#recovery);
+    this.#election = new Election(this.#core, this.#voterLease, this.#recovery);
     this.#follower = new Follower(this.#core);
     this.#reads = new Reads(this.#core);
   }
@@ -178,7 +178,7 @@ export class Raft {
     this.#becomeFollower(core.term + 1, 0);
     // No other voter reports how long the old leader's lease may last, so commits must wait out the longest possible
     // lease (rule L5).
-    this.#promises.renew(core.now);
+    this.#voterLease.renew(core.now);
     core.log.append(core.now, 'configuration', encodeConfiguration(configuration));
     // The previous leader may have reported commits that never reached this log. Rule I4 would keep this peer
     // from campaigning without them, but a recovery accepts their loss.
@@ -398,7 +398,7 @@ export class Raft {
    */
   settledTerm(now: Milliseconds): Term | undefined {
     this.#advance(now);
-    return this.leads && this.#promises.remaining === 0 ? this.#core.term : undefined;
+    return this.leads && this.#voterLease.remaining === 0 ? this.#core.term : undefined;
   }
 
   status(): RaftStatus {
@@ -469,7 +469,7 @@ export class Raft {
     if (log.get(Field.appends) === this.#appends) return;
     this.#appends = log.get(Field.appends);
     const at = log.get(Field.appendAt);
-    this.#promises.renew(at);
+    this.#voterLease.renew(at);
     this.#election.leaderHeardAt(at);
     this.#follower.onData(log.get(Field.appendSentAt), at);
     contacts.reset(leader);
@@ -521,7 +521,7 @@ export class Raft {
       core.debug?.(`follows ${core.nameOf(message.from)}, which leads this term`);
       this.#becomeFollower(core.term, message.from);
     }
-    this.#promises.renew(core.now);
+    this.#voterLease.renew(core.now);
     this.#election.leaderHeard(message.type === 'heartbeat' && message.isResting);
     if (message.type === 'append') core.log.native.receive(core.now, message.body);
     else if (message.type === 'heartbeat') this.#follower.onHeartbeat(message);
@@ -636,7 +636,7 @@ export class Raft {
         ? `leads, but commits nothing for ${waitMs} ms: an earlier leader may still hold a lease (E7)`
         : 'leads, and may commit immediately: no earlier lease remains (E7)',
     );
-    this.#leadership = new Leadership(core, this.#reads, this.#promises, this.#election.barrierUntil);
+    this.#leadership = new Leadership(core, this.#reads, this.#voterLease, this.#election.barrierUntil);
     this.#leadership.extendLease();
   }
 

@@ -13,7 +13,7 @@ import { type Platform, processPlatform } from '../../src/cluster/shard/platform
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
 import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import type { Network } from '../../src/cluster/transport.js';
-import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
+import { ShardSet } from '../../src/cluster/worker/shard-set.js';
 import { type Argument, native } from '../../src/native/addon.js';
 import { type Frame, FrameDecoder, FrameKind } from '../../src/net/codec/frame.js';
 import { decodeMessage } from '../../src/net/codec/message-codec.js';
@@ -76,7 +76,7 @@ class CountingMailbox extends Mailbox {
   readonly #peer: TestPeer;
 
   constructor(peer: TestPeer, machines: readonly number[], caller: CallerId) {
-    super(machines, caller, (message) => peer.worker.application(message));
+    super(machines, caller, (message) => peer.worker.onCallerMessage(message));
     this.#peer = peer;
   }
 
@@ -133,7 +133,7 @@ interface PeerOptions {
 export class TestPeer {
   readonly clock: TestClock;
   readonly network = new RecordingNetwork();
-  readonly worker: ShardWorker;
+  readonly worker: ShardSet;
   /** By {@link CallerId}. */
   readonly mailboxes: readonly [CountingMailbox, CountingMailbox];
   readonly machine: SteppedMachine;
@@ -165,7 +165,7 @@ export class TestPeer {
       watchesStaleness: new Uint8Array(1),
       lostData: false,
     };
-    this.worker = new ShardWorker(
+    this.worker = new ShardSet(
       this.#setup,
       this.network,
       (message) => this.#post(message),

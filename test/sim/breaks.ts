@@ -2,7 +2,7 @@ import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import { VersionChanges } from '../../src/cluster/members/version-changes.js';
 import { Alarm } from '../../src/cluster/shard/alarm.js';
 import { StateMachine } from '../../src/cluster/shard/state-machine.js';
-import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
+import { ShardSet } from '../../src/cluster/worker/shard-set.js';
 import { LogWriter } from '../../src/disk/disk-thread.js';
 import { native } from '../../src/native/addon.js';
 import { ConfigurationHistory } from '../../src/raft/configuration.js';
@@ -281,8 +281,8 @@ const defects = {
     text: 'C12: a process without a vote ends without a departure, so it can still receive a vote',
     symptom: /liveness/,
     install: () =>
-      replace(ShardWorker.prototype, 'change', (original) => {
-        return function (this: ShardWorker, request) {
+      replace(ShardSet.prototype, 'change', (original) => {
+        return function (this: ShardSet, request) {
           const isExempt =
             request.action === 'leave' && !this.driver(0)?.status().voters.includes(request.id);
           return isExempt ? { done: true } : original.call(this, request);

@@ -5,7 +5,7 @@ import { KEYS_DROPPED } from '../../src/cluster/protocol.js';
 import { DirectoryAccess } from '../../src/cluster/sharing/directory-access.js';
 import { Standby } from '../../src/cluster/sharing/standby.js';
 import { PeerWorker } from '../../src/cluster/worker/peer-worker.js';
-import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
+import { ShardSet } from '../../src/cluster/worker/shard-set.js';
 import { DiskThread } from '../../src/disk/disk-thread.js';
 import { type Defect, replace } from './defect.js';
 import { IDENTITY_SCENARIOS } from './lists/identity.js';
@@ -29,15 +29,15 @@ export const LIFECYCLE_DEFECTS = {
   'open-before-vote': {
     text: 'C13: open() resolves as soon as the process has the data',
     symptom: /ready means voting/,
-    install: () => replace(PeerWorker.prototype, 'joined', () => async () => {}),
+    install: () => replace(PeerWorker.prototype, 'waitUntilJoined', () => async () => {}),
     swarm: IDENTITY_SCENARIOS.killedInRollout,
   },
   'open-continues-without-keys': {
     text: 'S8: a peer that has dropped its stale keys carries on after the load has failed',
     symptom: /dropped keys/,
     install: () =>
-      replace(ShardWorker.prototype, 'fault', (original) => {
-        return function (this: ShardWorker, failure) {
+      replace(ShardSet.prototype, 'fault', (original) => {
+        return function (this: ShardSet, failure) {
           if (failure.code !== KEYS_DROPPED) original.call(this, failure);
         };
       }),
@@ -81,7 +81,7 @@ export const LIFECYCLE_DEFECTS = {
   'close-keeps-read-lease': {
     text: 'F7: close() does not return the read leases',
     symptom: /returned read lease/,
-    install: () => replace(ShardWorker.prototype, 'endReadLeases', () => () => {}),
+    install: () => replace(ShardSet.prototype, 'endReadLeases', () => () => {}),
     flavour: 'opensAndCloses',
     swarm: { readers: { thinkMs: 30, writeShare: 0.02 } },
   },

@@ -71,7 +71,7 @@ describe('a simulated peer', UNTIMED, () => {
     const { world, member, until, addStandby } = await opened();
     const standby = await addStandby();
     world.faulted = () => {};
-    Object.assign(standby.run?.worker ?? {}, { logOf: undefined });
+    Object.assign(standby.run?.shards ?? {}, { logOf: undefined });
     member.end('kill');
     await until(() => stateOf(standby).isIn('faulted'));
     expect(standby.engine.peer.ended.reason).toMatchObject({

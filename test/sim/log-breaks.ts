@@ -5,7 +5,7 @@ import { LogDriver } from '../../src/cluster/worker/log-driver.js';
 import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
 import { Core } from '../../src/raft/core.js';
-import { Promises } from '../../src/raft/lease.js';
+import { VoterLease } from '../../src/raft/lease.js';
 import { Log } from '../../src/raft/log.js';
 import { Condition, Field } from '../../src/raft/native-log.js';
 import { quorumValue } from '../../src/raft/quorum.js';
@@ -84,8 +84,8 @@ function withoutPromiseOfAppends(): () => void {
         return original.call(this, field);
       };
     }),
-    replace(Promises.prototype, 'renew', (original) => {
-      return function (this: Promises, at) {
+    replace(VoterLease.prototype, 'renew', (original) => {
+      return function (this: VoterLease, at) {
         if (!isAppend) original.call(this, at);
         isAppend = false;
       };

@@ -97,7 +97,7 @@ export class PartialMode {
 
   /** Follows a shard for some time, so that the process gains and drops it without a move. */
   borrow({ process }: Peer, shard: number): void {
-    const change = (change: 1 | -1) => process?.worker.application({ type: 'borrow', shard, change });
+    const change = (change: 1 | -1) => process?.worker.onCallerMessage({ type: 'borrow', shard, change });
     process?.enter('io', () => change(1));
     process?.after(this.#world.random.around(300), 'io', () => change(-1));
   }

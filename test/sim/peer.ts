@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Attempt } from '../../src/cluster/app/attempt.js';
+import type { OpenAttempt } from '../../src/cluster/app/open-attempt.js';
 import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import { identityOptionsOf } from '../../src/cluster/sharing/settings.js';
 import { unlessCorrupt } from '../../src/disk/durable-file.js';
@@ -133,7 +133,7 @@ export class Peer {
   }
 
   /** Starts a process, which calls `open()`. */
-  start(attempt?: Attempt): Process {
+  start(attempt?: OpenAttempt): Process {
     this.#world.releases.install(this);
     const process = new Process(this.#world, this, attempt);
     this.adopt(process);
@@ -194,7 +194,7 @@ export class Peer {
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
     this.#servedBeforeMs = this.servedMs;
     if (this.#runs % 2 === 1)
-      this.#settledTerms = this.process?.run?.worker.settledTerms() ?? this.#settledTerms;
+      this.#settledTerms = this.process?.run?.shards.settledTerms() ?? this.#settledTerms;
     this.process = undefined;
   }
 
@@ -219,7 +219,7 @@ export class Peer {
 
   /** The host of a shard; undefined while there is none. */
   driver(shard: number): ShardDriver | undefined {
-    return this.process?.run?.worker.driver(shard);
+    return this.process?.run?.shards.driver(shard);
   }
 
   /** Calls `work` with the host of a shard, as other callbacks of the process are called. */

@@ -122,7 +122,7 @@ export class VirtualPlatform {
     };
   }
 
-  #connections({ settings, joined }: WorkerSetup) {
+  #connections({ settings, standbyOf }: WorkerSetup) {
     const process = this.#process;
     const { world, peer, clock } = process;
     const { deployment } = peer;
@@ -145,9 +145,9 @@ export class VirtualPlatform {
           ? new DiscoveredList(deployment.names.readerOf(peer, process, cache), { ...deps, clock, probe })
           : new FixedList(settings.peers, settings.self, clock, { ...deps, probe }),
       directorySocket: () =>
-        joined && {
+        standbyOf && {
           dials: true,
-          active: joined.identity.id,
+          active: standbyOf.identity.id,
           secret: undefined,
           route: (all) => all,
           maintain() {},
@@ -170,7 +170,7 @@ export class VirtualPlatform {
 
   /** The kernel closes the files of the process. A presence file stays behind, without its lock. */
   end(): void {
-    const { logDriver } = this.thread?.run.worker ?? {};
+    const { logDriver } = this.thread?.run.shards ?? {};
     logDriver?.stop();
     logDriver?.logs.close();
     this.#files.end();

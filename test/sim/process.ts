@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { deferred } from '../../src/base/wait.js';
-import { type Attempt, nextAttempt } from '../../src/cluster/app/attempt.js';
 import type { ShardClient } from '../../src/cluster/app/client.js';
+import { nextAttempt, type OpenAttempt } from '../../src/cluster/app/open-attempt.js';
 import { PeerEngine } from '../../src/cluster/app/peer-engine.js';
 import type { Clock } from '../../src/cluster/clock.js';
 import { LOST_CODES } from '../../src/cluster/damage/repair.js';
@@ -67,8 +67,8 @@ export class Process {
   /** Its publisher and subscribers, in schedules with events. */
   readonly events: ProcessEvents | undefined;
   /** Set if `open()` has abandoned this attempt. */
-  nextAttempt: Attempt | undefined;
-  readonly #afterFailure: (error: unknown) => Attempt | undefined;
+  nextAttempt: OpenAttempt | undefined;
+  readonly #afterFailure: (error: unknown) => OpenAttempt | undefined;
   readonly #platform: VirtualPlatform;
   readonly #opening = deferred<OpenOutcome>();
   /** While the process is held back: continues each shard that has begun an entry. */
@@ -78,7 +78,7 @@ export class Process {
   #hasEnded = false;
   #waiting: Record<Phase, (() => void)[]> | undefined;
 
-  constructor(world: World, peer: Peer, attempt: Attempt = { timeoutMs: world.openTimeoutMs }) {
+  constructor(world: World, peer: Peer, attempt: OpenAttempt = { timeoutMs: world.openTimeoutMs }) {
     this.world = world;
     this.peer = peer;
     this.pid = ++world.lastPid;
@@ -94,7 +94,7 @@ export class Process {
     const Engine = options.copies === undefined ? PeerEngine : PartialModeEngine;
     this.#afterFailure = (error) => nextAttempt(options, attempt, error, this.engine.hasLock);
     this.engine = new Engine(options, this.store, attempt, this.#platform.ofApplication());
-    this.clients = this.engine.peer.worker.mailbox.clients;
+    this.clients = this.engine.peer.link.mailbox.clients;
     this.freshness = this.engine.peer.shards.freshness;
   }
 
@@ -103,8 +103,8 @@ export class Process {
     return this.#platform.thread?.run;
   }
 
-  get worker(): Run['worker'] {
-    return (this.run as Run).worker;
+  get worker(): Run['shards'] {
+    return (this.run as Run).shards;
   }
 
   get link(): VirtualLink | undefined {
@@ -179,15 +179,15 @@ export class Process {
   }
 
   /** Called just before the shard worker creates a run. */
-  beginRun({ joined }: WorkerSetup): void {
-    if ((joined === undefined) !== (this.peer === this.peer.host)) this.world.sharing?.switched(this);
+  beginRun({ standbyOf }: WorkerSetup): void {
+    if ((standbyOf === undefined) !== (this.peer === this.peer.host)) this.world.sharing?.switched(this);
     queueMicrotask(() => this.#watch(this.run as Run));
   }
 
   #watch(run: Run): void {
     const { deployment } = this.peer;
     if (deployment !== undefined) watchLineage(this.world, deployment, this.peer, run);
-    const { alarm } = run.worker;
+    const { alarm } = run.shards;
     for (const step of ['start', 'stop'] as const) {
       const original = alarm[step].bind(alarm);
       alarm[step] = () => {
@@ -242,7 +242,7 @@ export class Process {
     this.#checkAlarm();
     this.#checkEmptied();
     if (this.engine.peer.ended.aborted) return;
-    if (!this.#hasEnded) this.engine.peer.worker.mailbox.takeReplies();
+    if (!this.#hasEnded) this.engine.peer.link.mailbox.takeReplies();
     if (!this.#hasEnded) this.events?.stepped();
     if (!this.#hasEnded) this.world.archive?.stepped(this.peer, this);
   }
@@ -259,7 +259,7 @@ export class Process {
     for (const [shard, { isEmptied }] of this.machines.entries()) {
       const driver = isEmptied ? this.worker.driver(shard) : undefined;
       if (driver === undefined) continue;
-      const isInUse = this.isOpen || driver.ready || driver.leads || driver.raft.hosting.hasState;
+      const isInUse = this.isOpen || driver.isReady || driver.leads || driver.raft.hosting.hasState;
       check(
         this.peer.hasDirectory && !isInUse,
         'dropped keys',

@@ -1,7 +1,7 @@
 /** Whether a process takes itself for connected to a quorum, when a peer is lost in the middle of a change (rule C1). */
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { refuseIfWorking } from '../../src/cluster/worker/online-recovery.js';
 import type { Run } from '../../src/cluster/worker/run.js';
-import { refuseIfWorking } from '../../src/cluster/worker/survivor.js';
 import { type Configuration, revisionOf, rowOf, withOnlyVoter } from '../../src/raft/configuration.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { Peer } from './peer.js';
@@ -99,12 +99,12 @@ describe('recover()', UNTIMED, () => {
       const { world, ...peers } = await interruptedRemoval(true);
       const survivor = peers[which];
       for (const peer of Object.values(peers)) if (peer !== survivor) kill(world, peer);
-      const { network, worker } = (survivor.process as Process).run as Run;
+      const { network, shards } = (survivor.process as Process).run as Run;
       const previous = network.members as Configuration;
       const members = withOnlyVoter(previous.members, { id: survivor.id, name: survivor.name, address: '' });
-      survivor.run(0, () => worker.recover({ ...previous, members, revision: revisionOf(previous) + 1 }));
+      survivor.run(0, () => shards.recover({ ...previous, members, revision: revisionOf(previous) + 1 }));
       await world.run(world.scheduler.now + 2_000);
-      expect(worker.status()).toMatchObject([
+      expect(shards.status()).toMatchObject([
         { role: 'leader', hasLeaderLease: true, current: [survivor.id] },
       ]);
     },

@@ -3,7 +3,7 @@
 import { timeOf } from '../../src/cluster/entry-payload.js';
 import { native } from '../../src/native/addon.js';
 import { Grants } from '../../src/raft/grants.js';
-import { Promises } from '../../src/raft/lease.js';
+import { VoterLease } from '../../src/raft/lease.js';
 import type { Log } from '../../src/raft/log.js';
 import { Condition } from '../../src/raft/native-log.js';
 import { ReadLease } from '../../src/raft/read-lease.js';
@@ -139,7 +139,7 @@ export const READ_LEASE_DEFECTS = {
   'vote-hides-grants': {
     text: 'F5: the vote of a former leader does not report the read leases that it has granted',
     symptom: /lease exclusivity/,
-    install: () => replace(Promises.prototype, 'cover', () => () => {}),
+    install: () => replace(VoterLease.prototype, 'cover', () => () => {}),
     scenario: SCENARIOS.electionPastLeaseholder,
   },
   'transfer-ignores-grants': {

@@ -1,7 +1,7 @@
 /** Deliberate defects in rule G9, one for each place in which a leader chooses its successor. */
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
-import { Placement } from '../../src/cluster/reports/placement.js';
-import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
+import { LeaderBalancer } from '../../src/cluster/reports/leader-balancer.js';
+import { ShardSet } from '../../src/cluster/worker/shard-set.js';
 import { Raft } from '../../src/raft/raft.js';
 import { type Defect, replace } from './defect.js';
 
@@ -24,8 +24,8 @@ export const REPLAY_DEFECTS = {
     text: 'G9: the balance transfers a shard to a follower that replays it',
     symptom: /no wait for a replay/,
     install: () =>
-      replace(Placement.prototype, 'moves', (original) => {
-        return function (this: Placement, self, shards, nowMs) {
+      replace(LeaderBalancer.prototype, 'moves', (original) => {
+        return function (this: LeaderBalancer, self, shards, nowMs) {
           return original.call(
             this,
             self,
@@ -41,9 +41,9 @@ export const REPLAY_DEFECTS = {
     text: 'G9: a process that closes chooses its successor only by the length of the log',
     symptom: /no wait for a replay/,
     install: () =>
-      replace(ShardWorker.prototype, 'drain', (original) => {
+      replace(ShardSet.prototype, 'drain', (original) => {
         // The first transfers begin before `drain` returns its promise.
-        return function (this: ShardWorker) {
+        return function (this: ShardSet) {
           return withoutBacklogs(() => original.call(this));
         };
       }),

@@ -79,7 +79,7 @@ const ACTS: Readonly<Record<HandOver, (world: World, leader: Peer) => Promise<vo
 async function gatherShards(world: World, leader: Peer): Promise<void> {
   await until(world, 'the start', () => {
     const shards = [...world.truths.keys()];
-    const areReady = world.peers.every((peer) => shards.every((shard) => peer.driver(shard)?.ready));
+    const areReady = world.peers.every((peer) => shards.every((shard) => peer.driver(shard)?.isReady));
     for (const shard of areReady ? shards : [])
       world.leader(shard)?.run(shard, (driver) => driver.transfer(leader.id));
     return areReady && ledBy(world, leader).length === shards.length;

@@ -3,7 +3,7 @@
 import { Barriers } from '../../src/cluster/shard/barriers.js';
 import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import { Promotion } from '../../src/cluster/sharing/promotion.js';
-import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
+import { ShardSet } from '../../src/cluster/worker/shard-set.js';
 import { Lease } from '../../src/raft/lease.js';
 import { Raft } from '../../src/raft/raft.js';
 import { type Defect, replace, replaceGetter, rules } from './defect.js';
@@ -16,8 +16,8 @@ export const SHARING_DEFECTS = {
     text: 'W3: the process that takes over reports no promise, as if its id were new',
     symptom: /lease exclusivity|read lease/,
     install: () =>
-      replace(ShardWorker.prototype, 'begin', (original) => {
-        return function (this: ShardWorker, bootstrapped, kept) {
+      replace(ShardSet.prototype, 'begin', (original) => {
+        return function (this: ShardSet, bootstrapped, kept) {
           return original.call(
             this,
             kept === undefined ? bootstrapped : { ...bootstrapped, restarted: false },

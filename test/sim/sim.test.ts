@@ -67,7 +67,7 @@ describe('simulated clusters', UNTIMED, () => {
     follower.end('kill');
     world.network.ended(follower.id);
     const successor = world.join(follower.name);
-    await until(() => successor.driver(0)?.ready);
+    await until(() => successor.driver(0)?.isReady);
     expect(world.network.isUp(leader.id, follower.id)).toBe(true);
     world.network.calm(1e9);
     await until(() => successor.votes(0) && world.isSettled);

@@ -31,7 +31,9 @@ async function measure(world: World): Promise<(string | number)[]> {
   const [appliedBefore, entriesBefore] = [appliedBy(world), entries()];
   await world.run(500 + MEASURED_MS);
   const applied = Math.max(...appliedBy(world).map((count, at) => count - (appliedBefore[at] ?? 0)));
-  const held = world.peers.map((peer) => world.truths.filter((_, shard) => peer.driver(shard)?.ready).length);
+  const held = world.peers.map(
+    (peer) => world.truths.filter((_, shard) => peer.driver(shard)?.isReady).length,
+  );
   const shares = [percent(Math.max(...held) / shards), percent(applied / (entries() - entriesBefore))];
   const { name } = world.join(`p${peers + 1}`);
   world.leader(0)?.process?.worker.change({ action: 'add', name });

@@ -177,7 +177,7 @@ class Operations {
   async #serve(after: string): Promise<void> {
     const world = this.#world;
     const isServed = (peer: Peer, shard: number) =>
-      peer.driver(shard)?.ready === true &&
+      peer.driver(shard)?.isReady === true &&
       peer.driver(shard)?.raft.status().leader === world.leader(shard)?.id;
     const areReady = () => this.running.every((peer) => this.#shards.every((shard) => isServed(peer, shard)));
     await this.#until(`the wait for ready peers after ${after}`, areReady);

@@ -1,7 +1,7 @@
 /** Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, and S7 to S9). */
 import { readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Attempt } from '../../src/cluster/app/attempt.js';
+import type { OpenAttempt } from '../../src/cluster/app/open-attempt.js';
 import type { DriverStatus } from '../../src/cluster/protocol.js';
 import { openingPids } from '../../src/cluster/sharing/presence.js';
 import { shardDirectory } from '../../src/disk/identity.js';
@@ -34,7 +34,7 @@ async function cluster(swarm: Partial<Swarm> = {}) {
     peer.end('kill');
     world.network.ended(peer.id);
   };
-  const restart = (peer: Peer, attempt?: Attempt) => {
+  const restart = (peer: Peer, attempt?: OpenAttempt) => {
     if (peer.isAlive) kill(peer);
     const process = peer.start(attempt);
     world.network.started(peer.id);
@@ -275,7 +275,7 @@ function damage(peer: Peer, how: (path: string) => void): string[] {
 
 /** Makes the snapshot of `peer` cover its whole log. */
 async function compact(stage: Stage, { process }: Peer): Promise<void> {
-  process?.enter('io', () => process.worker.application({ type: 'compact', shard: 0 }));
+  process?.enter('io', () => process.worker.onCallerMessage({ type: 'compact', shard: 0 }));
   await stage.wait(500);
 }
 
@@ -423,7 +423,7 @@ describe('a receiver with its own trouble', UNTIMED, () => {
     });
     const nonHost = world.peers.find((peer) => !peer.votes(1)) as Peer;
     const borrow = (change: 1 | -1) =>
-      nonHost.process?.engine.peer.worker.post({ type: 'borrow', shard: 1, change });
+      nonHost.process?.engine.peer.link.post({ type: 'borrow', shard: 1, change });
     borrow(1);
     await stage.wait(1_000);
     borrow(-1);

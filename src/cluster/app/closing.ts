@@ -3,7 +3,7 @@ import { limits } from '../../base/limits.js';
 import { delay, within } from '../../base/wait.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { untilReplaced } from '../damage/replacement.js';
-import { hasSuccessor } from '../members/life-cycle.js';
+import { hasSuccessor } from '../members/join-and-leave.js';
 import type { UnsafeClose } from '../protocol.js';
 import { POLL_MS } from '../sharing/directory-access.js';
 import type { Peer } from './peer.js';
@@ -42,8 +42,8 @@ export class Closing {
    * get no leader unless it is promoted.
    */
   async drainCalls(): Promise<void> {
-    const { worker, clock } = this.#peer;
-    const drained = worker.call('drain').then(() => worker.deferredReads.drain());
+    const { link, clock } = this.#peer;
+    const drained = link.call('drain').then(() => link.deferredReads.drain());
     await within(drained, limits.closeDrainMs, { clock }).catch(logBug);
   }
 
@@ -63,14 +63,14 @@ export class Closing {
 
   /** The last process of a directory may have to be promoted, so that it can hand off the member's vote (rule W7). */
   async awaitPromotionIfDue(): Promise<void> {
-    const { state, clock, worker } = this.#peer;
+    const { state, clock, link } = this.#peer;
     const deadlineMs = clock.now() + this.#options.closeTimeoutMs;
     const isDue = () =>
       state.isIn('handingOver') || (state.isIn('standby', 'promoting') && state.standby?.isPromotionDue);
     while (isDue() && !state.standby?.hasDeclined && clock.now() < deadlineMs) await delay(clock, POLL_MS);
     const hasFailed = isDue();
     // Stop retrying disk writes, or a promotion or a handover would take as long as the disk stays full.
-    if (state.switching !== undefined) worker.tell('stopWaiting');
+    if (state.switching !== undefined) link.tell('stopWaiting');
     await state.switching;
     if (!hasFailed) return;
     const reason = `it is the last process in ${this.#options.dir}, but could not become the active process`;
@@ -80,10 +80,10 @@ export class Closing {
 
   /** Inspects the files, and waits until a snapshot has replaced the damaged ones (rules S9, S10). */
   async replaceDamagedFiles(): Promise<void> {
-    const { directory, id, clock, threads, worker } = this.#peer;
+    const { directory, id, clock, threads, link } = this.#peer;
     if (!directory?.isLocked || id === 0) return;
     await untilReplaced(clock, this.#options.closeTimeoutMs, async (isFirst) => {
-      const work = await threads.unlessHung(worker.call('replaceDamage', isFirst), 0);
+      const work = await threads.unlessHung(link.call('replaceDamage', isFirst), 0);
       return typeof work === 'object' ? work : [];
     });
   }
@@ -100,31 +100,35 @@ export class Closing {
 
   /** Leaves the cluster (rule C12), unless a standby inherits the vote along with the lock (W7). */
   async #leave(): Promise<UnsafeClose | undefined> {
-    const { state, id, directory, threads, worker } = this.#peer;
+    const { state, id, directory, threads, link } = this.#peer;
     const { role } = state;
     const { peerKind, isDiscovered, closeTimeoutMs: timeoutMs } = this.#options;
     if (role.name !== 'active' || id === 0 || peerKind === 'replica') return undefined;
     const isAwaited = () => hasSuccessor(this.#peer.peers, isDiscovered);
     if (await directory?.leaveVoteToOthers(isAwaited, role.promotedAtMs)) return undefined;
-    const unsafe = await threads.unlessHung(worker.call('leave', timeoutMs), timeoutMs);
+    const unsafe = await threads.unlessHung(link.call('leave', timeoutMs), timeoutMs);
     return typeof unsafe === 'string' ? { reason: unsafe } : unsafe;
   }
 
   /** Uploads the last writes (rule B8). That gets a minimum of time even if the handoff has used up `closeTimeoutMs`. */
   async uploadFinalWrites(): Promise<void> {
-    const { id, clock, threads, worker } = this.#peer;
+    const { id, clock, threads, link } = this.#peer;
     const { backup, closeTimeoutMs } = this.#options;
     if (backup === undefined || id === 0) return;
     const leastMs = Math.min(closeTimeoutMs, limits.closeDrainMs);
     const leftMs = this.#handOffAtMs + closeTimeoutMs - clock.now();
     const timeoutMs = Math.round(Math.max(leftMs, leastMs));
-    const reason = await threads.unlessHung(worker.call('flush', timeoutMs, this.#isLastCopy), timeoutMs);
+    const reason = await threads.unlessHung(
+      link.call('uploadFinalWrites', timeoutMs, this.#isLastCopy),
+      timeoutMs,
+    );
     if (reason !== undefined) this.#listener.onNotUploaded(reason);
   }
 
   /** The handoff and the upload can take long. If a file was lost meanwhile, a store without peers has no other copy. */
   async replaceNewlyDamagedFiles(): Promise<void> {
-    const { clock, isAlone } = this.#peer;
-    if (isAlone && clock.now() - this.#handOffAtMs > limits.logCheckMs) await this.replaceDamagedFiles();
+    const { clock, hasSingleMember } = this.#peer;
+    if (hasSingleMember && clock.now() - this.#handOffAtMs > limits.logCheckMs)
+      await this.replaceDamagedFiles();
   }
 }

@@ -244,7 +244,7 @@ export class ReplicatedExecutor implements Executor {
   }
 
   /** Rejects all future requests with `error`. Requests in flight are unaffected. */
-  refuse(error: HoldfastError): void {
+  close(error: HoldfastError): void {
     this.#refusal = error;
   }
 

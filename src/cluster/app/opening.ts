@@ -12,7 +12,7 @@ import { checkSdk } from '../archive/storage/sdk.js';
 import { repeat } from '../clock.js';
 import type { ArchiveWait, ListWait, PeerInfo, WorkerEvent } from '../protocol.js';
 import { peerStatusOf } from '../store-status.js';
-import { type Attempt, OrphanedError } from './attempt.js';
+import { type OpenAttempt, OrphanedError } from './open-attempt.js';
 import { OpenTimer } from './open-timer.js';
 import type { Peer } from './peer.js';
 import type { QuorumWatch } from './quorum-watch.js';
@@ -39,7 +39,7 @@ export class Opening {
   /** The work to show to the user. */
   work: Work | undefined;
   readonly #options: CheckedOptions;
-  readonly #attempt: Attempt;
+  readonly #attempt: OpenAttempt;
   protected readonly peer: Peer;
   readonly #quorum: QuorumWatch;
   readonly #reporter: Reporter;
@@ -63,7 +63,7 @@ export class Opening {
 
   constructor(
     options: CheckedOptions,
-    attempt: Attempt,
+    attempt: OpenAttempt,
     peer: Peer,
     quorum: QuorumWatch,
     reporter: Reporter,

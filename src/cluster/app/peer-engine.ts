@@ -10,9 +10,9 @@ import {
   type Cluster,
   type Engine,
   type LocalData,
+  type ReadErrorFactory,
   type SiblingRequest,
   StoreReads,
-  type Why,
 } from '../../engine/engine.js';
 import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
@@ -28,7 +28,6 @@ import type { RespPort, StoreStatus } from '../../status/status.js';
 import { type Clock, guardedClock } from '../clock.js';
 import { failureOf } from '../failure.js';
 import type { UnsafeClose, WorkerEvent } from '../protocol.js';
-import { type Attempt, nextAttempt } from './attempt.js';
 import { decodeText, type ShardClient } from './client.js';
 import {
   type ExecutorDeps,
@@ -38,6 +37,7 @@ import {
   ReplicatedExecutor,
 } from './executor.js';
 import { PeerMetrics } from './metrics.js';
+import { nextAttempt, type OpenAttempt } from './open-attempt.js';
 import { Opening } from './opening.js';
 import { Peer } from './peer.js';
 import { processPeerPlatform } from './platform.js';
@@ -59,15 +59,17 @@ export class PeerEngine implements Engine, Cluster {
   readonly #blockedClients = new BlockedClients();
   readonly #executors: ReplicatedExecutor[] = [];
   /**
-   * Native handles by lifetime. `application` handles are released when `close()` starts. `lasting` handles are
+   * Native handles by lifetime. `application` handles are released when `close()` starts. `pendingCalls` handles are
    * released at its end, because pending calls still need them.
    */
-  readonly #handles: { readonly application: NativeHandle<Bulk>[]; readonly lasting: NativeHandle<Bulk>[] } =
-    {
-      application: [],
-      lasting: [],
-    };
-  readonly #attempt: Attempt;
+  readonly #handles: {
+    readonly application: NativeHandle<Bulk>[];
+    readonly pendingCalls: NativeHandle<Bulk>[];
+  } = {
+    application: [],
+    pendingCalls: [],
+  };
+  readonly #attempt: OpenAttempt;
   /** Whether the store has faulted because its files were no longer at their path. */
   #isMoved = false;
   protected readonly opening: Opening;
@@ -75,7 +77,7 @@ export class PeerEngine implements Engine, Cluster {
   constructor(
     options: CheckedOptions,
     events: EventEmitter<StoreEvents>,
-    attempt: Attempt,
+    attempt: OpenAttempt,
     host = processPeerPlatform,
   ) {
     const platform = { ...host, clock: guardedClock(host.clock, (error) => this.peer.fail(error)) };
@@ -154,7 +156,7 @@ export class PeerEngine implements Engine, Cluster {
         (key) => peer.ended.reason ?? this.#notLeased(key),
         () => 0,
       ),
-      encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
+      encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('pendingCalls', false)),
       writeShard: (shard, argv) => this.#client(shard).request(argv, decodeText),
     };
   }
@@ -169,7 +171,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   #client(shard: number): ShardClient {
-    const client = this.peer.worker.mailbox.clients[shard];
+    const client = this.peer.link.mailbox.clients[shard];
     if (client === undefined) throw new RangeError(`there is no shard ${shard}`);
     return client;
   }
@@ -198,14 +200,14 @@ export class PeerEngine implements Engine, Cluster {
 
   /**
    * Builds an executor's dependencies. `lifetime` says when its native handle for reads under a lease is released: at
-   * the start of `close()` (`application`) or at the end (`lasting`).
+   * the start of `close()` (`application`) or at the end (`pendingCalls`).
    */
-  #executorDeps(lifetime: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
-    const { mailbox, deferredReads } = this.peer.worker;
+  #executorDeps(lifetime: 'application' | 'pendingCalls', bytes: boolean): ExecutorDeps {
+    const { mailbox, deferredReads } = this.peer.link;
     return {
       clients: mailbox.clients,
       deferredReads,
-      afterBarrier: this.#held('lasting', deferredReads.attach('afterBarrier', bytes)),
+      afterBarrier: this.#held('pendingCalls', deferredReads.attach('afterBarrier', bytes)),
       linearizable: this.#held(lifetime, deferredReads.attach('linearizable', bytes)),
       blockedClients: this.#blockedClients,
       readPath: this.readPath,
@@ -246,13 +248,13 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   fault(error: HoldfastError): void {
-    this.peer.worker.tell('fault', failureOf(error));
+    this.peer.link.tell('fault', failureOf(error));
   }
 
   hasLostOnlyDirectory(): boolean {
-    const { directory, isAlone, state } = this.peer;
+    const { directory, hasSingleMember, state } = this.peer;
     return (
-      isAlone &&
+      hasSingleMember &&
       this.kind === 'member' &&
       !(this.dir !== undefined && hasRescue(this.dir)) &&
       (this.#isMoved || directory?.isLost(state.standby?.member) === true)
@@ -286,28 +288,28 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   answerSiblings(topic: string, answer: (value: unknown) => Promise<unknown>): void {
-    this.peer.worker.siblingHandlers.set(topic, answer);
+    this.peer.link.siblingHandlers.set(topic, answer);
   }
 
   async askSiblings(request: SiblingRequest): Promise<readonly unknown[]> {
-    const { worker, peers, id, isStandby, ended } = this.peer;
+    const { link, peers, id, isStandby, ended } = this.peer;
     const hasSiblings = isStandby || peers.some((peer) => peer.id === id && peer.processes);
     if (!(hasSiblings || request.countsAbsent) || ended.aborted) return [];
-    return worker.askSiblings(request);
+    return link.askSiblings(request);
   }
 
   announceResp(resp: RespPort | undefined): void {
-    this.peer.worker.tell('setResp', resp);
+    this.peer.link.tell('setResp', resp);
   }
 
   compactLogs(): void {
-    for (const shard of this.peer.shards.keyspaces.keys()) this.peer.worker.post({ type: 'compact', shard });
+    for (const shard of this.peer.shards.keyspaces.keys()) this.peer.link.post({ type: 'compact', shard });
   }
 
   transfer(shard: number, to: string | undefined): Promise<boolean> {
     const peer = this.peer.peers.find(({ name }) => name === to);
     if (to !== undefined && peer === undefined) throw new TypeError(`there is no peer ${JSON.stringify(to)}`);
-    return this.peer.worker.call('transfer', shard, peer?.id);
+    return this.peer.link.call('transfer', shard, peer?.id);
   }
 
   hasMember(name: string): boolean {
@@ -321,24 +323,24 @@ export class PeerEngine implements Engine, Cluster {
   async close(others: Promise<unknown>): Promise<void> {
     const closed = storeClosed();
     this.quorum.stop();
-    for (const executor of this.#executors) executor.refuse(closed);
+    for (const executor of this.#executors) executor.close(closed);
     for (const handle of this.#handles.application) handle.release();
     // A blocked client whose pop is already in flight still receives the reply.
     this.#blockedClients.refuse(closed);
     await others;
     await this.peer.close(closed);
-    for (const handle of this.#handles.lasting) handle.release();
+    for (const handle of this.#handles.pendingCalls) handle.release();
   }
 
-  #reads(mode: HandleMode, why: Why, staleness: () => number): StoreReads {
+  #reads(mode: HandleMode, readError: ReadErrorFactory, staleness: () => number): StoreReads {
     const slots = mode === 'local' ? this.options.localSlots : undefined;
     const strings = this.#held('application', native.attach(this.peer.shards.keyspaces, mode, false, slots));
     const buffers = this.#held('application', native.attach(this.peer.shards.keyspaces, mode, true, slots));
-    return new StoreReads(strings, buffers, why, staleness);
+    return new StoreReads(strings, buffers, readError, staleness);
   }
 
   /** Registers a handle to be released by `close()`. */
-  #held<H extends NativeHandle<Bulk>>(kind: 'application' | 'lasting', handle: H): H {
+  #held<H extends NativeHandle<Bulk>>(kind: 'application' | 'pendingCalls', handle: H): H {
     this.#handles[kind].push(handle);
     return handle;
   }

@@ -10,7 +10,7 @@ import type { Standby } from '../sharing/standby.js';
 export type Phase = 'opening' | 'open' | 'closing' | 'faulted' | 'closed';
 
 /** The peer's part in its data directory. Without a directory, it goes straight from `entering` to `active`. */
-export type Role =
+export type DirectoryRole =
   /** Has no worker yet. Waits for the lock, or for the active process to belong to a cluster (rule W1). */
   | { readonly name: 'entering'; readonly reason?: string }
   /** Runs as an in-memory replica, but has not reached the active process yet (W2). */
@@ -32,7 +32,7 @@ const NEXT_PHASES: Readonly<Record<Phase, readonly Phase[]>> = {
   closed: [],
 };
 
-const NEXT_ROLES: Readonly<Record<Role['name'], readonly Role['name'][]>> = {
+const NEXT_ROLES: Readonly<Record<DirectoryRole['name'], readonly DirectoryRole['name'][]>> = {
   entering: ['active', 'joining'],
   joining: ['standby', 'withdrawn'],
   standby: ['promoting', 'withdrawn'],
@@ -43,7 +43,7 @@ const NEXT_ROLES: Readonly<Record<Role['name'], readonly Role['name'][]>> = {
 };
 
 /** What entering each role means, for the debug output. */
-const ROLE_TEXTS: Readonly<Record<Role['name'], string>> = {
+const ROLE_TEXTS: Readonly<Record<DirectoryRole['name'], string>> = {
   entering: 'waits to enter its directory (W1)',
   joining: 'joins as a standby, because another process has locked its directory (W1)',
   standby: 'is a standby, and polls the lock of its directory (W2)',
@@ -53,20 +53,20 @@ const ROLE_TEXTS: Readonly<Record<Role['name'], string>> = {
   withdrawn: 'will not be promoted, because it is closing, is faulted or has to start again',
 };
 
-const textOf = (role: Role): string =>
+const textOf = (role: DirectoryRole): string =>
   'reason' in role ? `${ROLE_TEXTS[role.name]}: ${role.reason}` : ROLE_TEXTS[role.name];
 
 /** Allows only the transitions in the tables above. */
 export class PeerState {
   readonly debug: Debug | undefined;
   #phase: Phase = 'opening';
-  #role: Role = { name: 'entering' };
+  #role: DirectoryRole = { name: 'entering' };
 
   constructor(debug?: Debug) {
     this.debug = debug;
   }
 
-  get role(): Role {
+  get role(): DirectoryRole {
     return this.#role;
   }
 
@@ -81,7 +81,7 @@ export class PeerState {
   }
 
   /** Whether the phase or the role is one of `names`. */
-  isIn(...names: readonly (Phase | Role['name'])[]): boolean {
+  isIn(...names: readonly (Phase | DirectoryRole['name'])[]): boolean {
     return names.includes(this.#phase) || names.includes(this.#role.name);
   }
 
@@ -91,7 +91,7 @@ export class PeerState {
     this.#phase = phase;
   }
 
-  setRole(role: Role): void {
+  setRole(role: DirectoryRole): void {
     const from = this.#role.name;
     const to = role.name;
     invariant(from === to || NEXT_ROLES[from].includes(to), `a peer cannot go from ${from} to ${to}`);

@@ -39,7 +39,7 @@ import { nameAmong, storeStatusOf } from '../store-status.js';
 import type { ShardClient } from './client.js';
 import { Closing, type ClosingListener } from './closing.js';
 import { LocalShards } from './local-shards.js';
-import { PeerState, type Role } from './peer-state.js';
+import { type DirectoryRole, PeerState } from './peer-state.js';
 import type { PeerPlatform } from './platform.js';
 import { portsOf, Threads } from './threads.js';
 import { WorkerLink } from './worker-link.js';
@@ -56,7 +56,7 @@ export interface PeerDeps extends ClosingListener {
   readonly Client?: typeof ShardClient | undefined;
   /** Whether the files in `dir` have lost data, which must then be copied from other peers. */
   readonly lostData: boolean;
-  /** See `Attempt.keepsStaleKeys`. */
+  /** See `OpenAttempt.keepsStaleKeys`. */
   readonly keepsStaleKeys?: boolean | undefined;
   readonly onEvent: (event: WorkerEvent) => void;
   /** Called if `close()` leaves a damaged file in the directory. */
@@ -73,7 +73,7 @@ export class Peer {
   readonly clock: Clock;
   readonly shards: LocalShards;
   /** For requests and calls to the shard worker. */
-  readonly worker: WorkerLink;
+  readonly link: WorkerLink;
   readonly threads: Threads;
   readonly directory: DirectoryAccess | undefined;
   /** The member id of this process, or 0 while it belongs to no cluster. */
@@ -101,25 +101,25 @@ export class Peer {
     this.clock = platform.clock;
     this.state = new PeerState(prefixed(platform.debug, `[${options.self.name}]`));
     const listener: OptionListener = {
-      onDifferences: (differences) => this.worker.tell('setOptionDifferences', differences),
+      onDifferences: (differences) => this.link.tell('setOptionDifferences', differences),
       onWarning: (warning) => this.#event({ event: 'optionsDiffer', ...warning }),
     };
     this.directory = dir === undefined ? undefined : new DirectoryAccess(dir, options, listener, platform);
     const keyspaces = platform.createKeyspaces(options);
     this.shards = new LocalShards(keyspaces, this.clock);
-    this.worker = new WorkerLink(keyspaces, CallerId.application, timeoutMs, Client, platform.mailbox);
-    this.threads = new Threads(options, this.worker, platform);
-    if (tls !== undefined) tls.onChange = (material) => this.worker.tell('setTls', material);
+    this.link = new WorkerLink(keyspaces, CallerId.application, timeoutMs, Client, platform.mailbox);
+    this.threads = new Threads(options, this.link, platform);
+    if (tls !== undefined) tls.onChange = (material) => this.link.tell('setTls', material);
   }
 
   /** Whether the cluster has only one member. */
-  get isAlone(): boolean {
+  get hasSingleMember(): boolean {
     return this.peers.filter(({ isMember }) => isMember).length <= 1;
   }
 
   /** Starts the threads. Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
   async start(): Promise<void> {
-    this.worker.mailbox.listen((error) => this.fail(error));
+    this.link.mailbox.listen((error) => this.fail(error));
     const role = await this.#enter().catch((error) => this.#fault(asFailure(error, 'FAULTED')));
     if (role === undefined || !this.state.isIn('opening')) return this.#caughtUp.promise;
     this.#become(role);
@@ -127,11 +127,11 @@ export class Peer {
     const { lostData, keepsStaleKeys } = this.#deps;
     const setup = { ...this.#newSetup(standby), lostData, dropsStaleKeys: !keepsStaleKeys };
     this.threads.startWorker(setup, (notice) => this.#guard(() => this.#receive(notice)));
-    this.worker.tell('setOptionDifferences', this.directory?.options.differences ?? []);
+    this.link.tell('setOptionDifferences', this.directory?.options.differences ?? []);
     if (standby !== undefined) this.#event({ event: 'directory', hasLock: false });
     await Promise.all([this.#caughtUp.promise, standby && this.#reachActive(standby)]);
     // A new process can get the lock ahead of the standbys that the previous active process has left.
-    await this.worker.call('joined', standby ? 0 : (this.directory?.presence.countOpenOthers() ?? 0));
+    await this.link.call('waitUntilJoined', standby ? 0 : (this.directory?.presence.countOpenOthers() ?? 0));
     if (!this.isStandby) await this.directory?.removeLeftRdbFiles();
     if (!this.state.isIn('opening')) return this.#rescued?.then(() => this.ended.throwIfAborted());
     this.state.setPhase('open');
@@ -153,7 +153,7 @@ export class Peer {
   }
 
   /** Resolves to the role in which the worker starts (rule W1), or to undefined if this attempt to open has ended. */
-  async #enter(): Promise<Role | undefined> {
+  async #enter(): Promise<DirectoryRole | undefined> {
     const { directory, clock } = this;
     const activeWait = new ActiveWait(clock, (wait) => this.#event({ event: 'archiveWait', wait }));
     for (; this.state.isIn('opening'); await delay(clock, POLL_MS)) {
@@ -212,7 +212,7 @@ export class Peer {
   }
 
   /** Changes the role, and starts or stops polling the lock. */
-  #become(role: Role): void {
+  #become(role: DirectoryRole): void {
     this.state.setRole(role);
     this.#cancelPoll?.();
     this.#pollLock();
@@ -261,7 +261,7 @@ export class Peer {
       return this.#decline(standby, asFailure(error));
     }
     const setup = this.#newSetup();
-    const failure = await this.worker.callWith(portsOf(setup), 'promote', setup);
+    const failure = await this.link.callWith(portsOf(setup), 'promote', setup);
     if (this.state.isIn('faulted')) return;
     if (failure !== undefined) return this.#decline(standby, failure);
     this.#become({ name: 'active', promotedAtMs: this.clock.now() });
@@ -277,7 +277,7 @@ export class Peer {
    */
   #decline(standby: Standby, failure: Failure): void {
     this.state.debug?.(`declines its promotion: ${failure.code}: ${failure.message} (W3)`);
-    if (FINAL_CODES.has(failure.code) || (LOST_CODES.has(failure.code) && this.isAlone)) {
+    if (FINAL_CODES.has(failure.code) || (LOST_CODES.has(failure.code) && this.hasSingleMember)) {
       if (!this.#needsRescue(failure)) standby.directory.release();
       this.#fault(failure);
       return;
@@ -308,7 +308,7 @@ export class Peer {
   /** Returns whether the directory is intact, and this process is settled in it. */
   #restoreFiles(): boolean {
     if (this.#rescued || this.state.isIn('closing', 'promoting', 'handingOver', 'withdrawn')) return false;
-    return attempt(() => this.directory?.restoreFiles(() => this.worker.tell('restoreIdentity'))) === true;
+    return attempt(() => this.directory?.restoreFiles(() => this.link.tell('restoreIdentity'))) === true;
   }
 
   /** Makes this process a standby, and releases the lock, if a standby should have it instead (rules W7, W9, I7). */
@@ -325,7 +325,7 @@ export class Peer {
     this.#switch('handingOver', standby, async () => {
       const setup = this.#newSetup(standby);
       this.#event({ event: 'directory', hasLock: false });
-      await this.worker.callWith(portsOf(setup), 'handOver', setup);
+      await this.link.callWith(portsOf(setup), 'handOver', setup);
       if (this.state.isIn('faulted')) return;
       standby.handOver();
       this.#become({ name: 'standby', standby });
@@ -372,7 +372,7 @@ export class Peer {
     this.#guard(() => this.#restoreFiles());
     if (!this.state.isIn('faulted')) this.state.setPhase('closing');
     this.directory?.beginClose();
-    for (const client of this.worker.mailbox.clients) client.close(error);
+    for (const client of this.link.mailbox.clients) client.close(error);
   }
 
   async #finishClose(error: HoldfastError): Promise<void> {
@@ -420,7 +420,7 @@ export class Peer {
     this.state.setPhase('faulted');
     this.#withdraw();
     // If another thread has failed, the worker must stop too.
-    this.worker.tell('fault', fault);
+    this.link.tell('fault', fault);
     if (this.#needsRescue(fault)) this.#rescued = this.#rescue(fault);
     else this.#reportFault(fault);
   }
@@ -428,7 +428,7 @@ export class Peer {
   /** Whether this process has the data, and no other member does. With `copies`, `recover` could not use a rescue file. */
   get hasOnlyCopy(): boolean {
     const { peerKind, copies } = this.#options;
-    return this.isAlone && this.shards.isReady && peerKind === 'member' && copies === undefined;
+    return this.hasSingleMember && this.shards.isReady && peerKind === 'member' && copies === undefined;
   }
 
   #needsRescue(fault: Fault): boolean {
@@ -439,7 +439,7 @@ export class Peer {
   async #rescue(fault: Fault): Promise<void> {
     const { dir = '' } = this.#options;
     const isInPlace = () => this.directory?.isInPlace === true;
-    const poll = () => this.worker.call('rescue', dir);
+    const poll = () => this.link.call('rescue', dir);
     this.#reportFault(await rescue(fault, { dir, clock: this.clock, isInPlace, poll }));
   }
 
@@ -467,7 +467,7 @@ export class Peer {
 
   #refuse(error: HoldfastError): void {
     this.#ending.abort(error);
-    this.worker.refuse(error);
+    this.link.refuse(error);
     this.#caughtUp.reject(error);
   }
 
@@ -510,7 +510,7 @@ export class Peer {
 
   /** The members, and the connected replicas. */
   get peers(): readonly PeerInfo[] {
-    return this.worker.peers;
+    return this.link.peers;
   }
 
   /** Returns the name of a process, or undefined if it is neither a member nor connected. */
@@ -531,12 +531,12 @@ export class Peer {
     // `stop` asks whether this process is safe to stop. A standby's configured name would refer to the active process.
     const own =
       standby !== undefined && request.action === 'stop' ? { ...request, name: standby.name } : request;
-    return this.worker.call('changeMembers', own);
+    return this.link.call('changeMembers', own);
   }
 
   /** Returns the status of this peer. Rejects with `NOT_READY` before its shards are open. */
   async status(): Promise<StoreStatus> {
-    const opened = await this.worker.call('status');
+    const opened = await this.link.call('status');
     this.sendQueueBytes = opened.sendQueueBytes;
     return this.statusWith(opened);
   }
@@ -548,7 +548,7 @@ export class Peer {
 
   /** Returns the role and voting status of this process in each open shard. */
   voteStates(): Promise<readonly ShardVoteState[]> {
-    return this.worker.call('voteStates');
+    return this.link.call('voteStates');
   }
 }
 

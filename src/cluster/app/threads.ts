@@ -38,7 +38,7 @@ export class Threads {
   startWorker(setup: WorkerSetup, onNotice: (notice: FromWorker) => void): void {
     const channel = this.#options.resp && new MessageChannel();
     this.shardPort = channel?.port1;
-    const workerData: WorkerSetup = { ...setup, respPort: channel?.port2 };
+    const workerData: WorkerSetup = { ...setup, respWorkerPort: channel?.port2 };
     const worker = this.#platform.startThread(new URL('../worker/worker.js', import.meta.url), {
       name: `holdfast-${this.#options.self.name}-shards`,
       workerData,
@@ -85,6 +85,6 @@ export class Threads {
 }
 
 /** Returns the ports that have to be transferred with `setup`. */
-export function portsOf({ respPort, listPort }: WorkerSetup): Transferable[] {
-  return [respPort, listPort].filter((port) => port !== undefined);
+export function portsOf({ respWorkerPort, listPort }: WorkerSetup): Transferable[] {
+  return [respWorkerPort, listPort].filter((port) => port !== undefined);
 }

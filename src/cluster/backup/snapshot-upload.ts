@@ -151,7 +151,7 @@ export class SnapshotUpload {
 
   /** Waits until no other snapshot of the keyspace is running, then takes one between two entries (rule S1). */
   async #take(): Promise<Taken | undefined> {
-    const { store, machine, clock, guard } = this.#deps;
+    const { store, machine, clock, guardAndMaintain } = this.#deps;
     let pause: ApplyPause | undefined;
     try {
       while (!this.#isCancelled) {
@@ -160,8 +160,8 @@ export class SnapshotUpload {
           pause?.end();
           pause = undefined;
         } else {
-          pause ??= new ApplyPause(this.#deps, guard);
-          if (pause.reached()) this.#start();
+          pause ??= new ApplyPause(this.#deps, guardAndMaintain);
+          if (pause.tryPause()) this.#start();
           if (this.#taken !== undefined) return this.#taken;
         }
         await delay(clock, POLL_MS);

@@ -200,7 +200,7 @@ export class Uploader {
 
   /** Whether the shard has had a leader, and so has been restored. */
   get hasBeenLed(): boolean {
-    return this.#shard.driver.leads || this.#report !== undefined || this.#shard.driver.ready;
+    return this.#shard.driver.leads || this.#report !== undefined || this.#shard.driver.isReady;
   }
 
   /** Returns the state of the uploads, as far as this process knows it. */
@@ -673,7 +673,8 @@ export class Uploader {
   #reportFork(state: Chain, snapshot: EntryId): void {
     const { shard, driver } = this.#shard;
     const { tip } = state;
-    const isGap = tip.index < driver.raft.base.index && !driver.hooks.beginsAnew(tip.term, snapshot.term);
+    const isGap =
+      tip.index < driver.raft.base.index && !driver.hooks.isNewGeneration(tip.term, snapshot.term);
     if (tip.index === 0 || isGap || (this.contains(tip) && this.#hasSameTip(state))) return;
     const text = `shard ${shard} may continue without writes that ${this.#deps.options.archive} has, up to entry ${tip.index} of term ${tip.term}`;
     this.#deps.onFork(`${text}. They stay there for backup.retentionMs; see \`holdfast backups list\``);

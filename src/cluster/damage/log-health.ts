@@ -38,11 +38,11 @@ export class LogHealth {
   }
 
   /** Called when the store closes, which is the last chance to notice a damaged file. */
-  hurry(): void {
+  beginClose(): void {
     this.#deps.replicated.native.inspectFiles();
   }
 
-  /** How far the inspection of {@link hurry} has come, until it has finished. */
+  /** How far the inspection of {@link beginClose} has come, until it has finished. */
   get work(): Work | undefined {
     if (!this.#deps.replicated.native.isInspectingFiles()) return undefined;
     return { step: 'read', done: native.recoveredLogBytes(), total: 0 };

@@ -21,7 +21,7 @@ interface ShardFiles {
     readonly failure: string | undefined;
     readonly lastFailure: string | undefined;
     readonly progress: Work;
-    hurry(): void;
+    beginClose(): void;
   };
 }
 
@@ -33,7 +33,7 @@ export function damageOf({ snapshots, logHealth }: ShardFiles): string | undefin
     : damage;
 }
 
-interface HurryOptions {
+interface PendingOptions {
   /** Whether to start a last inspection of the files. */
   readonly isFirst: boolean;
   readonly isDiskHung: boolean;
@@ -44,11 +44,11 @@ interface HurryOptions {
 }
 
 /** On the shard worker: returns the inspections and snapshots that `close()` still has to wait for. */
-export function hurryReplacements(shards: readonly ShardFiles[], options: HurryOptions): Work[] {
+export function pendingReplacements(shards: readonly ShardFiles[], options: PendingOptions): Work[] {
   const { isFirst, isDiskHung, isAlone, wake } = options;
   for (const { snapshots, logHealth } of isFirst ? shards : []) {
-    snapshots.hurry();
-    logHealth.hurry();
+    snapshots.beginClose();
+    logHealth.beginClose();
   }
   // Sample the inspections first. In the other order, one could find damage and finish between the two samples.
   const inspections = isDiskHung ? [] : shards.flatMap(({ logHealth }) => logHealth.work ?? []);
@@ -61,7 +61,7 @@ export function hurryReplacements(shards: readonly ShardFiles[], options: HurryO
 /**
  * On the application's thread: resolves when `poll` reports no more work. `closeTimeoutMs` limits only the time without progress.
  *
- * @param poll - Calls {@link hurryReplacements}.
+ * @param poll - Calls {@link pendingReplacements}.
  */
 export async function untilReplaced(
   clock: Clock,

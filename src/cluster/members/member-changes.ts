@@ -42,7 +42,7 @@ export interface MemberChangesDeps {
   readonly self: RunningProcess;
   /** The option `peers`. */
   readonly peers: readonly LinkPeer[];
-  readonly driver: Pick<ShardDriver, 'leads' | 'ready' | 'change' | 'recover' | 'transfer' | 'raft'>;
+  readonly driver: Pick<ShardDriver, 'leads' | 'isReady' | 'change' | 'recover' | 'transfer' | 'raft'>;
   readonly network: Network;
   readonly clock: Clock;
   /** C8: how long a member may be disconnected before a non-member replaces it. Undefined means forever. */
@@ -78,11 +78,12 @@ export class MemberChanges {
     this.#recovered = undefined;
     if (!driver.leads) this.#departing.clear();
     const { configuration, committed } = driver.raft.members;
-    if (shard === 0 && driver.ready) network.expectMembers?.(configuration);
+    if (shard === 0 && driver.isReady) network.expectMembers?.(configuration);
     if (!committed) return;
     // A peer that is replaying its log passes through old configurations, so it publishes members only once it has
     // caught up. Published members supersede the `peers` option, which may hold the only current addresses.
-    if (shard === 0 && driver.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
+    if (shard === 0 && driver.isReady && configuration.outgoing.length === 0)
+      network.setMembers(configuration);
     this.#noteAbsent(driver.leads ? configuration.members : [], clock.now());
     if (!driver.leads) return;
     if (shard === 0 && driver.raft.debug !== undefined)
@@ -121,7 +122,7 @@ export class MemberChanges {
     const unlisted = succession.whyUnlisted((process) => process.id === id);
     if (unlisted !== undefined) return `${unlisted.reason} (C8)`;
     if (this.#isStalled(id)) return 'its log cannot be written (C20)';
-    return this.hasData(id) ? undefined : 'it is still copying the data (C3)';
+    return this.isReadyToVote(id) ? undefined : 'it is still copying the data (C3)';
   }
 
   /**
@@ -195,7 +196,7 @@ export class MemberChanges {
 
   protected voteStateIn(committed: Configuration): VoteState {
     const { self, driver, network } = this.#deps;
-    if (!driver.ready) return 'joining';
+    if (!driver.isReady) return 'joining';
     const { outgoing, members } = committed;
     const member = members.find(({ name }) => name === self.name);
     // I6: a sole voter can serve on its own, and so could every copy of its directory. Check for copies first.
@@ -360,7 +361,7 @@ export class MemberChanges {
     if (member !== undefined) return this.#add(configuration, { action: 'add', name }, member);
     const process = this.processOf(name);
     if (process === undefined) return waiting(this.#whyMissing(name));
-    if (!this.hasData(process.id)) return this.awaitProcess(name);
+    if (!this.isReadyToVote(process.id)) return this.awaitProcess(name);
     return this.startWhenConnected(configuration, [...configuration.members, process]);
   }
 
@@ -385,7 +386,7 @@ export class MemberChanges {
     if (successor !== undefined) throw refused(`${by} is already a member`);
     const process = this.processOf(by);
     if (process === undefined) return waiting(this.#whyMissing(by));
-    if (!this.hasData(process.id)) return this.awaitProcess(by);
+    if (!this.isReadyToVote(process.id)) return this.awaitProcess(by);
     return this.remove(configuration, member, process);
   }
 
@@ -406,7 +407,7 @@ export class MemberChanges {
   }
 
   /** C20: whether a process is caught up and can stay so. In an idle shard, only its report reveals a bad disk. */
-  protected readonly hasData = (id: MemberId): boolean => {
+  protected readonly isReadyToVote = (id: MemberId): boolean => {
     return isCurrent(this.#deps.driver.raft, id) && !this.#isStalled(id);
   };
 
@@ -424,8 +425,8 @@ export class MemberChanges {
       connected: network.connected.values(),
       voters,
       isVolatile,
-      passesToSpares: this.#givesUpTheDead,
-      hasData: this.hasData,
+      passesToSpares: this.#passesToSpares,
+      isReadyToVote: this.isReadyToVote,
       isOverdue: ({ name }) => this.#givenUp.includes(name),
     });
   }
@@ -443,7 +444,7 @@ export class MemberChanges {
    * vote for the same name instead if they have `dir` or `autoHeal: false`. Discovered peers never reserve it, even
    * with `dir`, because a directory may be deleted together with its pod.
    */
-  get #givesUpTheDead(): boolean {
+  get #passesToSpares(): boolean {
     const { isVolatile = false, voters, network } = this.#deps;
     return voters !== undefined || (isVolatile && network.listed?.listing.isTrusted === true);
   }
@@ -451,7 +452,7 @@ export class MemberChanges {
   /** C8: how long a member may be disconnected before a non-member may replace it. */
   get #patienceMs(): Milliseconds {
     const { driver, replaceAfterMs = Number.POSITIVE_INFINITY } = this.#deps;
-    return this.#givesUpTheDead ? DEAD_AFTER_TIMEOUTS * driver.raft.electionTimeoutMs : replaceAfterMs;
+    return this.#passesToSpares ? DEAD_AFTER_TIMEOUTS * driver.raft.electionTimeoutMs : replaceAfterMs;
   }
 
   /** Returns the members that shard 0 should have now. */
@@ -479,7 +480,7 @@ export class MemberChanges {
 
   /** Starts the change from `current` to `next`, the configuration that shard 0 has decided on. */
   protected adopt(current: Configuration, next: Configuration): void {
-    if (hasReached(current, next) || this.begin(current, next)) return;
+    if (hasReached(current, next) || this.appendIfSafe(current, next)) return;
     // A new voter has caught up on shard 0 but is still copying this shard, which can take minutes. A closing process
     // without a directory cannot wait that long. So remove it now, and add the new voter in a second change.
     const voters = votersOf(current);
@@ -487,7 +488,7 @@ export class MemberChanges {
       !isDurable && voters.includes(id) && !votersOf(next).includes(id);
     const members = next.members.map((member) => (voters.includes(member.id) ? member : withoutVote(member)));
     if (next.departures?.some(leaves) && votersOf({ members }).length > 0)
-      this.begin(current, { ...next, members });
+      this.appendIfSafe(current, { ...next, members });
   }
 
   #noteAbsent(members: readonly Member[], now: number): void {
@@ -502,18 +503,18 @@ export class MemberChanges {
   /** Starts a membership change in shard 0. Returns undefined if the change is not safe yet. */
   protected start(current: Configuration, members: readonly Member[]): MemberReply | undefined {
     if (isDeepStrictEqual(members, current.members)) return DONE;
-    const hasBegun = this.begin(current, { ...current, members, revision: revisionOf(current) + 1 });
+    const hasBegun = this.appendIfSafe(current, { ...current, members, revision: revisionOf(current) + 1 });
     return hasBegun ? waiting('a membership change is in progress') : undefined;
   }
 
   /** Appends `next`, as a joint configuration if the voters differ. Returns false if the change is not safe. */
-  protected begin(current: Configuration, next: Configuration): boolean {
+  protected appendIfSafe(current: Configuration, next: Configuration): boolean {
     const before = votersOf(current);
     const after = votersOf(next);
     const isEqual = before.length === after.length && before.every((id) => after.includes(id));
     const { raft } = this.#deps.driver;
     if (!isEqual && !this.#isSafe(before, after)) {
-      const behind = () => after.filter((id) => !this.hasData(id)).map((id) => raft.nameOf(id));
+      const behind = () => after.filter((id) => !this.isReadyToVote(id)).map((id) => raft.nameOf(id));
       raft.debug?.(`postpones a change of the voters: these have not caught up: ${behind().join(', ')} (C3)`);
       return false;
     }
@@ -527,9 +528,9 @@ export class MemberChanges {
    * could commit until that transfer finished.
    */
   #isSafe(before: readonly MemberId[], after: readonly MemberId[]): boolean {
-    const { hasData } = this;
+    const { isReadyToVote } = this;
     const added = after.filter((id) => !before.includes(id));
-    return added.every(hasData) && after.filter(hasData).length >= majority(after.length);
+    return added.every(isReadyToVote) && after.filter(isReadyToVote).length >= majority(after.length);
   }
 
   /**
@@ -541,7 +542,7 @@ export class MemberChanges {
     const { driver, network, self } = this.#deps;
     const staying = votersOf(next);
     const candidates = votersOf(current).filter((id) => staying.includes(id) && network.isUp(id));
-    const transferee = readiestOf(driver.raft, candidates.filter(this.hasData)) ?? candidates[0];
+    const transferee = readiestOf(driver.raft, candidates.filter(this.isReadyToVote)) ?? candidates[0];
     if (!staying.includes(self.id) && transferee !== undefined)
       driver.transfer(transferee, 'this peer is losing its vote (C6)');
     else if (staying.includes(self.id) || next.outgoing.length > 0) driver.change(next);

@@ -99,7 +99,7 @@ export class Membership {
   }
 
   /** Whether this process belongs to a cluster. */
-  get hasRecord(): boolean {
+  get hasCluster(): boolean {
     return this.#bootstrap !== undefined;
   }
 
@@ -112,7 +112,7 @@ export class Membership {
    * dialed a reused address (rule I5).
    */
   get mayBootstrap(): boolean {
-    return !this.hasRecord && this.whyNotBootstrap() === undefined;
+    return !this.hasCluster && this.whyNotBootstrap() === undefined;
   }
 
   /** Returns why a process without a cluster will not bootstrap one. See {@link mayBootstrap}. */
@@ -211,7 +211,7 @@ export class Membership {
    * and then join different ones. So shard messages are only accepted once this is true.
    */
   sharesCluster(id: MemberId): boolean {
-    return this.hasRecord && this.run.network.connected.get(id)?.clusterId === this.clusterId;
+    return this.hasCluster && this.run.network.connected.get(id)?.clusterId === this.clusterId;
   }
 
   /** Returns why a process is refused, or undefined if it is accepted. */
@@ -283,7 +283,7 @@ export class Membership {
     }
     // Catches a copy of a member's directory started under another name while the original is down. Only a
     // single-member store may be renamed.
-    const members = this.hasRecord ? this.#members : [];
+    const members = this.hasCluster ? this.#members : [];
     const member = members.length > 1 ? members.find((one) => one.id === id) : undefined;
     if (member !== undefined && member.name !== hello.name) return cloneRefusal(hello, member);
     // Two processes claim one directory's id. Keep the existing connection until they have settled which one continues.
@@ -356,7 +356,7 @@ export class Membership {
   #leftBehind({ cluster }: Hello, rival: Hello): HoldfastError | undefined {
     const names = this.#members.map(({ name }) => name);
     if (cluster?.isVoter || cluster?.isServing) return undefined;
-    if (this.#hasSucceeded(rival)) return leftBehindError([`${rival.name} and the other peers`]);
+    if (this.#isSupersededBy(rival)) return leftBehindError([`${rival.name} and the other peers`]);
     if (!names.includes(rival.name)) return undefined;
     this.#foreignMembers.add(rival.name);
     const gone = names.filter((name) => this.#foreignMembers.has(name));
@@ -368,7 +368,7 @@ export class Membership {
    * the evidence must come from the peer list. `rival` has been in that list for too long to be a reused address, and a
    * cluster without directories only bootstraps when no listed process belongs to another cluster.
    */
-  #hasSucceeded(rival: Hello): boolean {
+  #isSupersededBy(rival: Hello): boolean {
     const isAlone = this.#peers.every(({ id }) => !this.sharesCluster(id));
     const isListed = this.run.network.listed.isLongListed(memberIdOf(rival.incarnation));
     return this.#bootstrap?.isDurable === false && isAlone && isListed && rival.cluster?.isServing === true;
@@ -404,7 +404,7 @@ export class Membership {
   }
 
   /** Called when a connected process reports which cluster it belongs to. */
-  stated(id: MemberId, { clusterId, historyId }: Pick<Hello, 'clusterId' | 'historyId'>): void {
+  onClusterReported(id: MemberId, { clusterId, historyId }: Pick<Hello, 'clusterId' | 'historyId'>): void {
     const peer = this.run.network.connected.get(id);
     if (peer === undefined || (peer.clusterId === clusterId && peer.historyId === historyId)) return;
     peer.clusterId = clusterId;
@@ -433,7 +433,7 @@ export class Membership {
   }
 
   #admit(mayJoin: (id: MemberId) => boolean): void {
-    if (!this.hasRecord) return;
+    if (!this.hasCluster) return;
     for (const peer of this.run.network.connected.values()) {
       if (peer.clusterId !== zeroId || peer.isAdmitted) continue;
       if (!mayJoin(peer.id)) {
@@ -474,15 +474,15 @@ export class Membership {
   down(_peer: ConnectedPeer): void {}
 
   /** Allows bootstrapping from now on. Called once an existing cluster has had time to contact this process. */
-  start(): void {
+  allowBootstrap(): void {
     this.#hasListened = true;
   }
 
   /** Remembers a bootstrap record that another process has offered. {@link join} decides whether to accept it. */
   received(from: MemberId, bootstrap: BootstrapRecord): void {
-    this.stated(from, bootstrap);
+    this.onClusterReported(from, bootstrap);
     const peer = this.run.network.connected.get(from);
-    if (!this.hasRecord && peer !== undefined) peer.offer = bootstrap;
+    if (!this.hasCluster && peer !== undefined) peer.offer = bootstrap;
   }
 
   /**
@@ -490,7 +490,7 @@ export class Membership {
    * Retried whenever the peer list or a report changes, because an offer can arrive before the evidence for it.
    */
   join(): MemberId | undefined {
-    if (this.hasRecord) return undefined;
+    if (this.hasCluster) return undefined;
     const inviter = this.#peers.find(({ offer }) => offer && this.#mayJoin(offer));
     if (inviter?.offer) this.#setBootstrap(inviter.offer);
     return inviter?.id;

@@ -43,7 +43,7 @@ export interface Situation {
   /** Whether the voters run without directories, so a long-disconnected voter is not expected to return. */
   readonly isVolatile: boolean;
   /** Whether a process has nearly caught up on the log. Only the leader knows this. */
-  readonly hasData: (id: MemberId) => boolean;
+  readonly isReadyToVote: (id: MemberId) => boolean;
   /**
    * Whether the member has been without a connected process for so long that a non-member may replace it.
    */
@@ -102,7 +102,7 @@ export class Succession {
     const voter = this.#configuration.members.find((member) => member.name === name);
     return (
       candidates.find(({ id }) => id === voter?.id) ??
-      candidates.find(({ id }) => this.#situation.hasData(id)) ??
+      candidates.find(({ id }) => this.#situation.isReadyToVote(id)) ??
       candidates[0]
     );
   }
@@ -158,7 +158,9 @@ export class Succession {
    */
   keepsMajority(group: readonly Member[], id: MemberId): boolean {
     const voters = group.filter((member) => member.id !== 0);
-    const staying = voters.filter((member) => !this.isVacant(member) && this.#situation.hasData(member.id));
+    const staying = voters.filter(
+      (member) => !this.isVacant(member) && this.#situation.isReadyToVote(member.id),
+    );
     return voters.every((member) => member.id !== id) || staying.length >= majority(voters.length);
   }
 
@@ -218,7 +220,7 @@ export class Succession {
     const withVoter = (voter: Member) => members.with(at, inPlaceOf(member, voter));
     if (!this.isVacant(member))
       return withVoter(this.#candidates().find(({ id }) => id === member.id) ?? member);
-    const ready = this.successorsOf(member).filter(({ id }) => this.#situation.hasData(id));
+    const ready = this.successorsOf(member).filter(({ id }) => this.#situation.isReadyToVote(id));
     const namesake = ready.find(({ name }) => name === member.name);
     if (namesake !== undefined) return withVoter(namesake);
     const unused = ready.filter(({ name }) => members.every((other) => other.name !== name));
@@ -250,9 +252,9 @@ export class Succession {
    * process replaces it.
    */
   #withVoterCount(all: readonly Member[], count: number): readonly Member[] {
-    const { self, hasData, isOverdue, isVolatile } = this.#situation;
+    const { self, isReadyToVote, isOverdue, isVolatile } = this.#situation;
     const members = all.filter((member) => member.id !== 0 && !(isVolatile && isOverdue(member)));
-    const spares = this.#spares().filter(({ id }) => hasData(id));
+    const spares = this.#spares().filter(({ id }) => isReadyToVote(id));
     if (members.length < count) return filledUp(members, spares, count);
     // Ties go to the first choice, so sort the leader last to avoid removing it.
     const order = members.toSorted((one, other) => Number(one.id === self.id) - Number(other.id === self.id));

@@ -19,7 +19,7 @@ import type { ShardReport } from '../protocol.js';
 /** What the leader of a shard knows about the processes. */
 export interface LeaderView {
   /** Whether a follower is caught up, and can store entries (rule C20). */
-  hasData(id: MemberId): boolean;
+  isReadyToVote(id: MemberId): boolean;
   isRunning(id: MemberId): boolean;
 }
 
@@ -44,7 +44,7 @@ export function nextOfRow(
   const voters = votersOf(current);
   const staying = current.members.filter(({ id }) => id !== 0);
   const row = membersOfRow(decided, shard).map((member) => {
-    if (member.id !== 0 && (voters.includes(member.id) || view.hasData(member.id))) return member;
+    if (member.id !== 0 && (voters.includes(member.id) || view.isReadyToVote(member.id))) return member;
     return staying.find(({ name }) => name === member.name) ?? withoutVote(member);
   });
   const missing =

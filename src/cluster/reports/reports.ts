@@ -14,8 +14,8 @@ import { refersTo } from '../members/own-cluster.js';
 import type { DriverStatus, ShardReport, WorkerEvent } from '../protocol.js';
 import { REPORTED_FIELDS } from '../protocol.js';
 import type { Listing, Network, Report } from '../transport.js';
+import type { LeaderBalancer } from './leader-balancer.js';
 import type { MemberService } from './member-service.js';
-import type { Placement } from './placement.js';
 import { REPORT } from './report-shape.js';
 import type { Roster } from './roster.js';
 
@@ -24,8 +24,8 @@ export interface ReportsDeps extends Pick<Network, 'send' | 'connected'> {
   readonly run: {
     readonly self: Member;
     readonly membership: Membership;
-    readonly lasting: { readonly hasJoined: boolean };
-    readonly worker: { readonly backups: Backups; reported(shards: readonly ShardReport[]): void };
+    readonly processState: { readonly hasJoined: boolean };
+    readonly shards: { readonly backups: Backups; reported(shards: readonly ShardReport[]): void };
     emit(event: WorkerEvent): void;
     noteFeeds(reported?: number): number | undefined;
   };
@@ -34,7 +34,7 @@ export interface ReportsDeps extends Pick<Network, 'send' | 'connected'> {
   readonly known: KnownMembers;
   readonly mesh: Mesh;
   readonly service: MemberService;
-  readonly placement: Placement;
+  readonly balancer: LeaderBalancer;
   readonly roster: Roster;
   readonly work: readonly Work[];
   changed(report: 'none'): void;
@@ -56,11 +56,11 @@ export class Reports {
    * leader reports expire. Other processes send only after a change, or if a full connection dropped the last report.
    */
   send(statuses: readonly DriverStatus[], isComplete: boolean): void {
-    const { run, connected, listed, known, service, placement, roster } = this.deps;
+    const { run, connected, listed, known, service, balancer, roster } = this.deps;
     if (isComplete) this.#sentState = undefined;
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
     const shards = led.map((report) => {
-      const isResigning = placement.isResigning(report.shard);
+      const isResigning = balancer.isResigning(report.shard);
       return isResigning ? { ...report, isResigning } : report;
     });
     roster.diskWait = statuses[0]?.diskWait;
@@ -69,15 +69,15 @@ export class Reports {
       feedReadAtMs: run.noteFeeds(),
       processes: roster.processes,
       liveStandbys: roster.liveStandbys || undefined,
-      reach: placement.reach,
-      ...(placement.isLeaving && { isClosing: true }),
+      reach: balancer.reach,
+      ...(balancer.isClosing && { isClosing: true }),
       links: this.deps.mesh.ownLinks,
       ...this.ownFields(),
       isStopping: service.isStopping,
-      backup: run.worker.backups.report,
+      backup: run.shards.backups.report,
       listedEmpty: this.#listedEmpty(),
       givenUp: statuses[0]?.givenUp,
-      hasJoined: run.lasting.hasJoined,
+      hasJoined: run.processState.hasJoined,
       ...(this.deps.work.length > 0 && { work: this.deps.work }),
     };
     const { listing } = listed;
@@ -120,11 +120,11 @@ export class Reports {
   /** Handles the report of another process. Throws `PROTOCOL` if it is malformed. */
   received(from: MemberId, body: Buffer): void {
     const { connected, run, known, service, sockets } = this.deps;
-    const { membership, worker } = run;
+    const { membership } = run;
     const report = decodeJson(body, REPORT, 'report');
     const { clusterId, shards, members, listing } = report;
     const hasNewCluster = connected.get(from)?.clusterId !== clusterId;
-    membership.stated(from, report);
+    membership.onClusterReported(from, report);
     const sender = connected.get(from);
     if (sender === undefined) return;
     const before = sender.report;
@@ -133,7 +133,7 @@ export class Reports {
     sender.members = members ?? sender.members;
     sender.listing = listing ?? sender.listing;
     sender.address = listing?.address ?? sender.address;
-    worker.backups.heard(from, report.backup);
+    run.shards.backups.heard(from, report.backup);
     // A process without a cluster only trusts members reported by a voter or by a working cluster. If a replica is all
     // that remains of a dead cluster, its member list is outdated.
     const { isVoter, isServing } = sender.cluster ?? {};
@@ -153,7 +153,7 @@ export class Reports {
     if (!membership.sharesCluster(from)) return;
     if (report.feedReadAtMs !== undefined) run.noteFeeds(report.feedReadAtMs);
     service.reports.add(shards);
-    worker.reported(shards);
+    run.shards.reported(shards);
     membership.admit();
   }
 

@@ -63,7 +63,7 @@ export class Roster {
       clusterId: run.membership.clusterId,
       peerKind: run.setup.settings.peerKind,
     };
-    const own = processOf(self, run.setup.joined !== undefined, this);
+    const own = processOf(self, run.setup.standbyOf !== undefined, this);
     const errorOf = (name: string) => sockets.link?.lastErrors().get(name);
     const described = known.describe([own, ...others], errorOf).map((peer): PeerInfo => {
       return mesh.isOnlyReachedByOthers(peer.id) ? { ...peer, isReachedByOthers: true } : peer;

@@ -60,7 +60,7 @@ export interface RollCallShard {
 /** The part of `Membership` that bootstraps a cluster and admits processes in a roll call (a unanimous election). */
 export type RollCallBootstrap = Pick<
   Membership,
-  'hasRecord' | 'mayBootstrap' | 'bootstrapCluster' | 'admitListed'
+  'hasCluster' | 'mayBootstrap' | 'bootstrapCluster' | 'admitListed'
 >;
 
 /**
@@ -175,7 +175,7 @@ export class RollCall {
     if (isNeeded) this.#ask();
     else this.#rest();
     this.#cancelTimer?.();
-    if (!this.#isRunning || (bootstrap.hasRecord && !heals)) return;
+    if (!this.#isRunning || (bootstrap.hasCluster && !heals)) return;
     const isFar = this.#wait?.for === 'lag' && this.#wait.untilMs - clock.now() > TICK_MS.idle;
     this.#cancelTimer = clock.after(isNeeded && !isFar ? TICK_MS.active : TICK_MS.idle, () =>
       guard(() => this.tick()),
@@ -218,7 +218,7 @@ export class RollCall {
   #answer(): Answer {
     const { bootstrap, mayLead, shardCount, shard } = this.#deps;
     return {
-      hasRecord: bootstrap.hasRecord,
+      hasRecord: bootstrap.hasCluster,
       isOpen: shard(0) !== undefined,
       mayLead,
       bootstrap: this.#positionIn('bootstrap') ?? null,
@@ -321,7 +321,7 @@ export class RollCall {
     answers: Roll | undefined = this.#round?.answers,
   ): void {
     const isBootstrapping =
-      !this.#deps.bootstrap.hasRecord && [...(answers?.values() ?? [])].every(({ hasRecord }) => !hasRecord);
+      !this.#deps.bootstrap.hasCluster && [...(answers?.values() ?? [])].every(({ hasRecord }) => !hasRecord);
     this.#wait = isBootstrapping || this.#deps.heals ? { ...wait, isBootstrapping } : undefined;
   }
 
@@ -396,7 +396,7 @@ export class RollCall {
     if (subject === 'bootstrap')
       return archive?.()?.mayBootstrap(this.#otherMembers([...roll.keys()])) ?? true;
     const isOpening = [...roll.values()].some(({ hasRecord, isOpen }) => hasRecord && !isOpen);
-    if (isOpening || !bootstrap.hasRecord || best === undefined) return true;
+    if (isOpening || !bootstrap.hasCluster || best === undefined) return true;
     return archive?.()?.mayContinue(subject, best.last) ?? true;
   }
 

@@ -15,7 +15,7 @@ export class Alarm {
   #maintainAtMs = 0;
   /** The shortest maintenance delay that was requested since the last pass. */
   #requestedMs = Number.POSITIVE_INFINITY;
-  /** The delay that {@link served} requests. */
+  /** The delay that {@link maintainAfterTraffic} requests. */
   #servedMs: Milliseconds = MAINTENANCE_MS.changed;
   /** Whether the timer is armed. False before the first start and during a tick. */
   #isSleeping = false;
@@ -44,20 +44,20 @@ export class Alarm {
   }
 
   /** Schedules maintenance soon, because something other than a heartbeat or an ordinary call has happened. */
-  changed(): void {
+  maintainSoon(): void {
     this.#maintainWithin(MAINTENANCE_MS.changed);
   }
 
   /**
-   * Schedules maintenance after the log has had work. Shortly after a {@link changed} call, that may be the acknowledgement
+   * Schedules maintenance after the log has had work. Shortly after a {@link maintainSoon} call, that may be the acknowledgement
    * that a membership change is waiting for. Steady traffic rarely gives maintenance anything to do, so the delay doubles
    * with each pass. Otherwise, at a light load, nearly every write would cost a pass in every process.
    */
-  served(): void {
+  maintainAfterTraffic(): void {
     this.#maintainWithin(this.#servedMs);
   }
 
-  /** Undoes the backoff of {@link served}. Called by a pass that expects the traffic to give the next pass work. */
+  /** Undoes the backoff of {@link maintainAfterTraffic}. Called by a pass that expects the traffic to give the next pass work. */
   resetBackoff(): void {
     this.#servedMs = MAINTENANCE_MS.changed;
   }

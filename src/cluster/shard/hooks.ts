@@ -69,7 +69,7 @@ export class ShardHooks {
    * Whether the shard was restored or recovered from quorum loss between the two terms, so that its log may be missing
    * acknowledged requests. Never true for a normal failover.
    */
-  beginsAnew(_earlier: Term, _later: Term): boolean {
+  isNewGeneration(_earlier: Term, _later: Term): boolean {
     return false;
   }
 
@@ -100,7 +100,7 @@ export class ShardHooks {
 
   #publish(isReady: boolean): void {
     this.#isReady = isReady;
-    this.#deps.alarm.changed();
+    this.#deps.alarm.maintainSoon();
     this.#deps.machine.publishReady(isReady);
     this.postReadiness();
   }
@@ -146,7 +146,7 @@ export class ShardHooks {
   }
 
   /** Handles a message from a calling thread that the driver does not handle itself. */
-  application(_message: ToShard): void {}
+  onCallerMessage(_message: ToShard): void {}
   tick(_now: Milliseconds): void {}
   /** Called in every maintenance pass, before the other parts of the shard. */
   maintain(): void {}

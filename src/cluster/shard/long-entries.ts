@@ -6,7 +6,7 @@ import type { ShardDriverDeps } from './shard-driver.js';
 /** An entry that runs longer than this is reported, so that the operator can see what is blocking the shard. */
 const SLOW_MS = 5_000;
 
-type Deps = Pick<ShardDriverDeps, 'clock' | 'machine' | 'replicated' | 'guard'>;
+type Deps = Pick<ShardDriverDeps, 'clock' | 'machine' | 'replicated' | 'guardEntry'>;
 
 /**
  * Tracks long-running entries, which the native log offloads to another thread. Meanwhile the driver keeps handling
@@ -44,16 +44,16 @@ export class LongEntries {
 
   /**
    * Waits for the entry that has just started, then calls `onApplied`. Callers of {@link hold} are woken outside
-   * `guard`, which does nothing after a fault, because shutdown has to wait for this entry even then.
+   * `guardEntry`, which does nothing after a fault, because shutdown has to wait for this entry even then.
    */
   await(onApplied: () => void): void {
-    const { clock, machine, guard } = this.#deps;
+    const { clock, machine, guardEntry } = this.#deps;
     this.#beganAtMs = clock.now();
     this.#slowAtMs = this.#beganAtMs + SLOW_MS;
     machine.awaitEntry(() => {
       this.#slowAtMs = undefined;
       this.#waiters.wake();
-      guard(() => {
+      guardEntry(() => {
         machine.finishEntry(clock.now());
         onApplied();
       });

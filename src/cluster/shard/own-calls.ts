@@ -59,9 +59,9 @@ export class OwnCalls {
   }
 
   /** Resends all pending calls, because the leader or the connection to it has changed (rule X3). */
-  resend(hooks: Pick<ShardHooks, 'beginsAnew'>): void {
+  resend(hooks: Pick<ShardHooks, 'isNewGeneration'>): void {
     const { clock, raft, replicated } = this.#deps;
-    if (hooks.beginsAnew(this.#term, raft.term)) replicated.native.restartSession();
+    if (hooks.isNewGeneration(this.#term, raft.term)) replicated.native.restartSession();
     if (raft.term > this.#term) this.barriers.forgetIndexAfter(replicated.get(Field.commit));
     this.#term = raft.term;
     replicated.native.leaderChanged(clock.now());

@@ -33,11 +33,11 @@ import {
   writeRate,
 } from './compaction.js';
 import { Digests } from './digests.js';
+import { FailoverObserver } from './failover-observer.js';
 import type { GroupClock } from './group-clock.js';
 import { ShardHooks } from './hooks.js';
 import type { LogStorage } from './log-storage.js';
 import { LongEntries } from './long-entries.js';
-import { Observer } from './observer.js';
 import { OwnCalls } from './own-calls.js';
 import { ReadLeaseDriver } from './read-lease-driver.js';
 import { checkMessage, parsing, type ReplicatedLog } from './replicated-log.js';
@@ -53,7 +53,7 @@ const RETRY_MS = 10;
 export interface KeptCalls {
   readonly barriers: Barriers;
   /** Remembers the last leader, so that the next one is reported as a failover. */
-  readonly observer: Observer;
+  readonly observer: FailoverObserver;
   readonly isReady: boolean;
 }
 
@@ -73,7 +73,7 @@ export interface ShardDriverDeps {
   readonly log: LogStorage;
   readonly transport: ShardTransport;
   readonly clock: Clock;
-  readonly alarm: Pick<Alarm, 'set' | 'changed' | 'served'>;
+  readonly alarm: Pick<Alarm, 'set' | 'maintainSoon' | 'maintainAfterTraffic'>;
   /** Also used by `raft`, for the times in entries and heartbeats. */
   readonly groupClock: GroupClock;
   readonly post: PostFromShard;
@@ -93,7 +93,7 @@ export interface ShardDriverDeps {
   /** Called for followers that need a snapshot. */
   readonly sendSnapshot: (to: MemberId) => void;
   /** Runs a callback. An exception faults the store. */
-  readonly guard: (work: () => void) => void;
+  readonly guardEntry: (work: () => void) => void;
   /** Acquiring or releasing the directory lock reopens the shard. This carries its pending reads over. */
   readonly kept?: KeptCalls | undefined;
 }
@@ -107,7 +107,7 @@ export interface ShardDriverDeps {
 export class ShardDriver {
   readonly shard: ShardId;
   readonly raft: Raft;
-  readonly observer: Observer;
+  readonly observer: FailoverObserver;
   hooks: ShardHooks;
   /** The applied index when this driver started or last loaded a snapshot. Compaction does not move it. */
   replayStart: LogIndex;
@@ -136,13 +136,13 @@ export class ShardDriver {
     this.#own = new OwnCalls(deps);
     this.#readLease = new ReadLeaseDriver(deps);
     this.observer =
-      deps.kept?.observer ?? new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
+      deps.kept?.observer ?? new FailoverObserver(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#longEntries = new LongEntries(deps);
     this.#seenApplied = this.replayStart = this.applied;
   }
 
   /** Whether this peer has caught up since it started. */
-  get ready(): boolean {
+  get isReady(): boolean {
     return this.hooks.isReady;
   }
 
@@ -153,7 +153,7 @@ export class ShardDriver {
   get isSettling(): boolean {
     const { raft, transport } = this.#deps;
     const lags = (id: MemberId) => transport.isUp(id) && !transport.isReplica(id) && !isCurrent(raft, id);
-    return !this.ready || !raft.members.committed || raft.followers().some(({ id }) => lags(id));
+    return !this.isReady || !raft.members.committed || raft.followers().some(({ id }) => lags(id));
   }
 
   /** The index of the last applied entry. */
@@ -307,7 +307,7 @@ export class ShardDriver {
   }
 
   /** Handles a digest report. See {@link Digests.received}. */
-  compared(from: MemberId, report: DigestReport): void {
+  onDigestReport(from: MemberId, report: DigestReport): void {
     this.#digests.received(from, report);
   }
 
@@ -417,7 +417,7 @@ export class ShardDriver {
     this.#stopped = true;
     this.#publishLease(0);
     this.#deps.machine.publishReadLease(0);
-    return { barriers: this.#own.barriers, observer: this.observer, isReady: this.ready };
+    return { barriers: this.#own.barriers, observer: this.observer, isReady: this.isReady };
   }
 
   /** Called when the native log has offloaded a long-running entry to another thread. */
@@ -457,7 +457,7 @@ export class ShardDriver {
     replicated.set(Condition.reportsEntries, this.hooks.seesEntries);
     replicated.set(
       Condition.reportsApplied,
-      !this.ready || this.#own.barriers.hasIndex || this.raft.awaitsApplied,
+      !this.isReady || this.#own.barriers.hasIndex || this.raft.awaitsApplied,
     );
     logDriver.advanceSoon();
     this.#retryAtMs = this.#own.needsRetry
@@ -495,10 +495,10 @@ export class ShardDriver {
     if (replicated.get(Field.isPaused) === 1) {
       if (replicated.native.isAtComparison()) this.#digests.applied(applied);
       this.hooks.entryApplied(applied);
-      this.observer.applied(replicated.get(Field.appliedTerm), now, this.ready);
+      this.observer.applied(replicated.get(Field.appliedTerm), now, this.isReady);
       replicated.native.resume(now);
-      alarm.changed();
-    } else alarm.served();
+      alarm.maintainSoon();
+    } else alarm.maintainAfterTraffic();
     this.hooks.observeReadiness();
     this.#own.endBarriers();
     this.hooks.advanced([]);

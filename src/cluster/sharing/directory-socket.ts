@@ -44,8 +44,8 @@ export interface DirectorySocket {
 /**
  * Returns undefined for a store without a directory, and with `copies`, where other processes only wait for the lock.
  */
-export function directorySocketOf({ settings, joined, pid }: WorkerSetup): DirectorySocket | undefined {
-  if (joined !== undefined) return new SocketRoute(joined.dir, joined.identity);
+export function directorySocketOf({ settings, standbyOf, pid }: WorkerSetup): DirectorySocket | undefined {
+  if (standbyOf !== undefined) return new SocketRoute(standbyOf.dir, standbyOf.identity);
   const { dir, copies } = settings;
   return dir === undefined || copies !== undefined ? undefined : new SocketListener(dir, pid);
 }

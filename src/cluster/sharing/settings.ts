@@ -21,7 +21,7 @@ export function standbySetupOf(
   own: WorkerSettings,
   identity: StoredIdentity,
   name: string,
-): Pick<WorkerSetup, 'settings' | 'joined'> {
+): Pick<WorkerSetup, 'settings' | 'standbyOf'> {
   const settings: WorkerSettings = {
     ...own,
     self: { name, address: '' },
@@ -35,5 +35,5 @@ export function standbySetupOf(
     // with `failFast`.
     failFast: own.failFast && identity.members.length > 1,
   };
-  return { settings, joined: { dir: own.dir ?? '', identity, backup: own.backup } };
+  return { settings, standbyOf: { dir: own.dir ?? '', identity, backup: own.backup } };
 }

@@ -28,7 +28,7 @@ export interface ApplyPauseOptions {
  */
 export class ApplyPause {
   readonly #options: ApplyPauseOptions;
-  readonly #guard: (work: () => void) => void;
+  readonly #guardAndMaintain: (work: () => void) => void;
   readonly #beganAtMs: Milliseconds;
   #holding = false;
   /** The bytes buffered for large requests that span several log entries and are still incomplete. */
@@ -39,9 +39,9 @@ export class ApplyPause {
   #abandonedBytes = 0;
   #periodEndsAtMs: Milliseconds;
 
-  constructor(options: ApplyPauseOptions, guard: (work: () => void) => void) {
+  constructor(options: ApplyPauseOptions, guardAndMaintain: (work: () => void) => void) {
     this.#options = options;
-    this.#guard = guard;
+    this.#guardAndMaintain = guardAndMaintain;
     this.#beganAtMs = options.clock.now();
     this.#periodEndsAtMs = this.#beganAtMs + PERIOD_MS;
   }
@@ -50,7 +50,7 @@ export class ApplyPause {
    * Returns whether the snapshot can start. If an entry is being executed, no further one starts until the
    * next call.
    */
-  reached(): boolean {
+  tryPause(): boolean {
     const { driver, clock } = this.#options;
     if (!driver.applying) {
       // The caller starts the snapshot in this turn of the event loop, so applying can resume in the next turn.
@@ -90,7 +90,7 @@ export class ApplyPause {
 
   /** Allows the next entry to start. */
   end(): void {
-    if (this.#holding) this.#guard(() => this.#options.driver.releaseApply());
+    if (this.#holding) this.#guardAndMaintain(() => this.#options.driver.releaseApply());
     this.#holding = false;
   }
 }

@@ -27,7 +27,7 @@ export interface SnapshotsDriver
     | 'preferSnapshots'
     | 'snapshotLoaded'
   > {
-  readonly hooks: Pick<ShardHooks, 'hasKeys' | 'lacksEntry' | 'beginsAnew' | 'snapshotFields'>;
+  readonly hooks: Pick<ShardHooks, 'hasKeys' | 'lacksEntry' | 'isNewGeneration' | 'snapshotFields'>;
   readonly raft: Pick<
     Raft,
     | 'debug'
@@ -90,8 +90,8 @@ export interface SnapshotsDeps {
   readonly retrying?: (reason: string) => void;
   /** Reports a damaged snapshot, or one that could not be written or received. The store continues, and retries. */
   readonly failed: (failure: Failure) => void;
-  /** Runs a callback. An exception faults the store. */
-  readonly guard: (work: () => void) => void;
+  /** Runs a callback, and schedules a maintenance pass. An exception faults the store. */
+  readonly guardAndMaintain: (work: () => void) => void;
 }
 
 /**
@@ -115,7 +115,7 @@ export function describeApplied({ machine, driver, store }: SnapshotsDeps):
  * Whether this process is closing and has no directory (rule C12). It may have the shard's last copy, and waits only
  * `closeTimeoutMs` for a transfer to start, so it must not back off after a failed transfer.
  */
-export function isEnding({ driver, self }: Pick<SnapshotsDeps, 'driver' | 'self'>): boolean {
+export function isClosingWithoutDir({ driver, self }: Pick<SnapshotsDeps, 'driver' | 'self'>): boolean {
   const { departures = [] } = driver.raft.members.configuration;
   return departures.some(({ id, isDurable }) => id === self && !isDurable);
 }

@@ -305,7 +305,7 @@ export class SnapshotReceiver {
       await this.#install(incoming, entryId);
     } finally {
       this.#incoming = undefined;
-      this.#deps.guard(() => driver.releaseApply());
+      this.#deps.guardAndMaintain(() => driver.releaseApply());
     }
     log.compact(entryId.index);
     await store.keepOnly(entryId);
@@ -333,7 +333,7 @@ export class SnapshotReceiver {
         return !this.#deps.signal.aborted;
       });
       await log.setBase(entryId);
-      this.#deps.guard(() => {
+      this.#deps.guardAndMaintain(() => {
         machine.restore(entryId, state);
         driver.snapshotLoaded(entryId, state);
       });
@@ -375,7 +375,7 @@ export class SnapshotReceiver {
         this.#deps.failed({ code: 'IO', message: `${message}; this peer starts again from its own files` });
         fault({ code: KEYS_DROPPED, message });
       }
-      this.#deps.guard(() => driver.raft.snapshotAbandoned(clock.now()));
+      this.#deps.guardAndMaintain(() => driver.raft.snapshotAbandoned(clock.now()));
       throw error;
     }
   }
@@ -390,7 +390,7 @@ export class SnapshotReceiver {
   #hasAppliedLostEntry(entryId: EntryId, { terms }: SnapshotState): boolean {
     const { applied, appliedTerm } = this.#deps.machine;
     const { hooks } = this.#deps.driver;
-    if (!hooks.hasKeys || hooks.beginsAnew(appliedTerm, entryId.term)) return false;
+    if (!hooks.hasKeys || hooks.isNewGeneration(appliedTerm, entryId.term)) return false;
     const start = terms.findLast(({ index }) => index <= applied);
     return start !== undefined && start.term !== appliedTerm;
   }

@@ -31,7 +31,7 @@ import { ApplyPause, RECEIVE_MS_MAX } from './apply-pause.js';
 import type { LogUsage } from './log-budget.js';
 import { ACK_TIMEOUT_MS, LOAD_BYTES_PER_MS, OutgoingTransfer } from './outgoing-transfer.js';
 import { indexBeforeWork, loadMs } from './replay-cost.js';
-import { describeApplied, isEnding, logExceedsData, type SnapshotsDeps } from './snapshot-deps.js';
+import { describeApplied, isClosingWithoutDir, logExceedsData, type SnapshotsDeps } from './snapshot-deps.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { openFileSource, type SnapshotSource } from './snapshot-source.js';
 import { SnapshotStatistics } from './snapshot-statistics.js';
@@ -112,7 +112,7 @@ export class Snapshots {
     this.#deps = deps;
     this.#usage = deps.budget.usageOf(deps.shard);
     this.statistics = new SnapshotStatistics(deps.clock);
-    const guarded: SnapshotsDeps = { ...deps, guard: (work) => this.#guard(work) };
+    const guarded: SnapshotsDeps = { ...deps, guardAndMaintain: (work) => this.#guardAndMaintain(work) };
     this.#streams = new StreamQueue(guarded, this.statistics);
     this.receiver = new SnapshotReceiver({
       ...guarded,
@@ -176,7 +176,7 @@ export class Snapshots {
   }
 
   /** Called when the store closes, which is the last chance to replace a damaged file. Ends the backoffs. */
-  hurry(): void {
+  beginClose(): void {
     this.inspect();
     this.health.resetBackoff();
     this.#retryMs = CLOSING_RETRY_MS;
@@ -374,7 +374,7 @@ export class Snapshots {
     // A transfer in flight covers this request too. When it ends, the Raft core probes the follower and decides again.
     if (this.#closed || this.outgoing.has(to)) return;
     // A snapshot has just failed, probably on a full disk. Followers must not trigger a retry during the backoff.
-    if (this.failure !== undefined && !this.#maySendFile(to) && !isEnding(this.#deps)) {
+    if (this.failure !== undefined && !this.#maySendFile(to) && !isClosingWithoutDir(this.#deps)) {
       this.#refuse(to);
       return;
     }
@@ -410,7 +410,7 @@ export class Snapshots {
     // after a few refusals (H1).
     if (!this.#failure.informed.has(to)) transport.snapshot(to, encodeSnapshotRefusal(shard, refusal));
     this.#failure.informed.add(to);
-    this.#guard(() => this.#failed(to));
+    this.#guardAndMaintain(() => this.#failed(to));
   }
 
   /** Handles a frame of a transfer. */
@@ -471,9 +471,9 @@ export class Snapshots {
   async #takeNow(): Promise<string> {
     const { machine, store } = this.#deps;
     this.#wantedAtMs = this.#deps.clock.now();
-    const pause = new ApplyPause(this.#deps, (work) => this.#guard(work));
+    const pause = new ApplyPause(this.#deps, (work) => this.#guardAndMaintain(work));
     const describe = () => {
-      const described = pause.reached() ? describeApplied(this.#deps) : undefined;
+      const described = pause.tryPause() ? describeApplied(this.#deps) : undefined;
       this.#saved = described && { done: 0, total: 0 };
       return described;
     };
@@ -552,7 +552,7 @@ export class Snapshots {
       this.outgoing.delete(outgoing.to);
       if (outgoing.refusal !== undefined) this.refusals.set(outgoing.to, outgoing.refusal);
       if (sent !== undefined) this.health.resetBackoff();
-      this.#guard(() => {
+      this.#guardAndMaintain(() => {
         if (sent !== undefined) driver.raft.snapshotSent(clock.now(), outgoing.to, sent);
         else this.#failed(outgoing.to);
       });
@@ -702,7 +702,7 @@ export class Snapshots {
     failed({ code: 'IO', message });
   }
 
-  #guard(work: () => void): void {
-    if (!this.#closed) this.#deps.guard(work);
+  #guardAndMaintain(work: () => void): void {
+    if (!this.#closed) this.#deps.guardAndMaintain(work);
   }
 }

@@ -3,7 +3,7 @@ import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import { ApplyPause } from './apply-pause.js';
 import type { OutgoingTransfer } from './outgoing-transfer.js';
 import { PATIENCE_MS, POLL_MS, SharedStream } from './shared-stream.js';
-import { describeApplied, isEnding, type SnapshotsDeps } from './snapshot-deps.js';
+import { describeApplied, isClosingWithoutDir, type SnapshotsDeps } from './snapshot-deps.js';
 import type { SnapshotSource } from './snapshot-source.js';
 import type { SnapshotStatistics } from './snapshot-statistics.js';
 
@@ -61,8 +61,8 @@ export class StreamQueue {
    * or if the follower has to back off.
    */
   async open(transfer: OutgoingTransfer, indexMin: LogIndex): Promise<SnapshotSource | undefined> {
-    if (this.#retryAtMs.has(transfer.to) && !isEnding(this.#deps)) return undefined;
-    const { clock, store, machine, guard } = this.#deps;
+    if (this.#retryAtMs.has(transfer.to) && !isClosingWithoutDir(this.#deps)) return undefined;
+    const { clock, store, machine, guardAndMaintain } = this.#deps;
     const beganAtMs = clock.now();
     let pause: ApplyPause | undefined;
     this.#waiting.add(transfer);
@@ -78,8 +78,8 @@ export class StreamQueue {
           pause = undefined;
           if (clock.now() - beganAtMs > PATIENCE_MS) this.#overtakeReplicas(transfer);
         } else {
-          pause ??= new ApplyPause(this.#deps, guard);
-          const started = pause.reached() ? this.#start() : undefined;
+          pause ??= new ApplyPause(this.#deps, guardAndMaintain);
+          const started = pause.tryPause() ? this.#start() : undefined;
           if (started !== undefined) return started.join(transfer);
         }
         await delay(clock, POLL_MS);

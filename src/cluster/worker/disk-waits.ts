@@ -57,7 +57,7 @@ export class DiskWaits {
   }
 
   /** Whether every quorum of a shard includes a voter that is waiting for its disk (rule E10). */
-  blockQuorum(driver: ShardDriver): boolean {
+  isQuorumBlocked(driver: ShardDriver): boolean {
     return !hasQuorum(driver, (id) => this.#waitOf(driver, id) === undefined);
   }
 
@@ -65,7 +65,7 @@ export class DiskWaits {
   describe(driver: ShardDriver): string | undefined {
     const own = this.#deps.disk.shortage ?? this.own;
     if (own) return this.#describe(driver, driver.raft.status().id, own);
-    if (!this.blockQuorum(driver)) return undefined;
+    if (!this.isQuorumBlocked(driver)) return undefined;
     const voter = votersOf(driver).find((id) => this.#waitOf(driver, id)) ?? 0;
     const wait = this.#waitOf(driver, voter);
     return wait && this.#describe(driver, voter, wait);

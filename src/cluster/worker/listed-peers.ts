@@ -77,8 +77,8 @@ export class ListedPeers {
       clock: platform.clock,
       network,
       bootstrap: run.membership,
-      shard: (shard) => run.worker.rollCallShard(shard),
-      archive: () => run.worker.backups.rollCall,
+      shard: (shard) => run.shards.rollCallShard(shard),
+      archive: () => run.shards.backups.rollCall,
       keepOnly: (ids) =>
         network.sockets.link?.keepOnly(ids, new HoldfastError('IO', 'an election has reset the connections')),
       guard: (work) => run.guard(work),
@@ -130,7 +130,7 @@ export class ListedPeers {
 
   /** Offers the cluster's bootstrap record to a process, which invites it to join. */
   invite(to: MemberId, bootstrap: BootstrapRecord): void {
-    const terms = this.#run.worker.status().map(({ term }) => term);
+    const terms = this.#run.shards.status().map(({ term }) => term);
     this.rollCall.admit(to, terms);
     this.#network.send(to, 'control', encodeJson(FrameKind.bootstrap, bootstrap));
     // Resend our member list. On joining, the recipient discards the members that it heard of earlier, because they
@@ -163,7 +163,7 @@ export class ListedPeers {
   /** Allows this process to bootstrap a cluster after `delayMs`. */
   bootstrapAfter(delayMs: number): void {
     this.#cancelBootstrap = this.#run.platform.clock.after(delayMs, () => {
-      this.#run.membership.start();
+      this.#run.membership.allowBootstrap();
       this.tick();
     });
   }
@@ -179,7 +179,7 @@ export class ListedPeers {
 
   /** Probes the listed addresses of connected processes that advertise other ones (rule I5). */
   identify(): void {
-    const isNeeded = this.needsList || !this.#run.membership.hasRecord;
+    const isNeeded = this.needsList || !this.#run.membership.hasCluster;
     this.list.identify?.(isNeeded ? [...this.#network.connected.values()] : []);
   }
 
@@ -241,7 +241,7 @@ export class ListedPeers {
   get isUrgent(): boolean {
     const isWaiting =
       this.rollCall.wait !== undefined || (this.#isUnlisted && this.#listedByMs !== undefined);
-    return !this.#run.membership.hasRecord || isWaiting || this.hasEmptyPeer;
+    return !this.#run.membership.hasCluster || isWaiting || this.hasEmptyPeer;
   }
 
   /**
@@ -355,7 +355,7 @@ export class ListedPeers {
     this.#outage =
       problem === undefined ? undefined : (this.#outage ?? { sinceMs: clock.now(), isReported: false });
     // Emit nothing before this process has joined a cluster: `open()` is still waiting, and reports the problem itself.
-    if (this.#outage === undefined || this.#outage.isReported || !this.#run.membership.hasRecord) return;
+    if (this.#outage === undefined || this.#outage.isReported || !this.#run.membership.hasCluster) return;
     if (clock.now() - this.#outage.sinceMs < LIST_FAILED_MS) return;
     this.#outage.isReported = true;
     const effect =
@@ -391,7 +391,7 @@ export class ListedPeers {
     if (active?.listing?.isTrusted && active.address === '') return this.#unlistedWait(undefined);
     // Check for an unresolved `peers` option here instead of relying on the bootstrap election (`rollCall`) to report
     // it. With `dir`, that election starts only after a delay.
-    const lacksList = !membership.hasRecord && this.list.answer === undefined;
+    const lacksList = !membership.hasCluster && this.list.answer === undefined;
     const wait: RollCallWait | undefined = lacksList
       ? { for: 'list', isBootstrapping: true }
       : this.rollCall.wait;
@@ -410,7 +410,7 @@ export class ListedPeers {
             (address) => this.#refusalAt(address),
             untilMs !== undefined,
           );
-    return membership.hasRecord && this.awaitsOwnAddress ? this.#unlistedWait(untilMs) : undefined;
+    return membership.hasCluster && this.awaitsOwnAddress ? this.#unlistedWait(untilMs) : undefined;
   }
 
   /**

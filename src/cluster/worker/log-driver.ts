@@ -27,7 +27,7 @@ export interface LogDriverDeps {
   readonly logs: NativeLogs;
   readonly clock: Clock;
   readonly network: Pick<Network, 'isUp' | 'hasCapacity' | 'sendFrames'>;
-  readonly alarm: Pick<Alarm, 'set' | 'served'>;
+  readonly alarm: Pick<Alarm, 'set' | 'maintainAfterTraffic'>;
   readonly driver: (shard: ShardId) => Pick<ShardDriver, 'awaitEntry' | 'flush'> | undefined;
   /** Faults the store. */
   readonly fail: (error: unknown) => void;
@@ -94,7 +94,7 @@ export class LogDriver {
    */
   wake(): void {
     const { alarm, clock } = this.#deps;
-    alarm.served();
+    alarm.maintainAfterTraffic();
     if (this.#isDeferred || clock.now() < this.#busyUntil) this.advanceSoon();
     else this.advance();
   }

@@ -65,8 +65,9 @@ export interface ShardDeps extends Omit<Bootstrapped, 'type'> {
   readonly onStep: (sample: () => Work) => void;
   readonly post: PostFromShard;
   readonly fault: (failure: Fault) => void;
-  readonly guard: (work: () => void) => void;
-  /** Like `guard`, for the routine work of applying an entry, which needs no prompt maintenance pass. */
+  /** Runs a callback, and schedules a maintenance pass. An exception faults the store. */
+  readonly guardAndMaintain: (work: () => void) => void;
+  /** Like `guardAndMaintain`, for the routine work of applying an entry, which needs no prompt maintenance pass. */
   readonly guardEntry: (work: () => void) => void;
 }
 
@@ -94,7 +95,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { settings } = setup;
   const dir = settings.dir === undefined ? undefined : shardDirectory(settings.dir, shard);
   if (dir !== undefined) deps.onStep(logReading(shard));
-  const stored = await recover(deps, dir, (index) => replicated.native.bytesAfter(index));
+  const stored = await openStoredLog(deps, dir, (index) => replicated.native.bytesAfter(index));
   const { log } = stored;
   const timings = setup.timings?.[shard];
   const store = new SnapshotStore({ clusterId: bootstrap.logId, shard }, dir, timedIo(platform, timings));
@@ -134,7 +135,7 @@ function withDriver(
   { openedTerms, ...own }: DriverParts & { readonly openedTerms: readonly TermStart[] },
 ): OpenedShard {
   const { shard, bootstrap, platform, post } = deps;
-  const { settings, joined, dropsStaleKeys } = deps.setup;
+  const { settings, standbyOf, dropsStaleKeys } = deps.setup;
   const { replicated, log, groupClock } = own;
   const changing = changesDeps(deps, driver);
   const versions = new VersionChanges({
@@ -154,8 +155,8 @@ function withDriver(
         ? undefined
         : new FullVolume(shardDirectory(settings.dir, shard), bootstrap.shards, () => own.machine.keyBytes),
     isOutdated: (base) => versions.hasRisenSince(base.index),
-    sharedDir: joined && shardDirectory(joined.dir, shard),
-    activeId: joined?.identity.id,
+    sharedDir: standbyOf && shardDirectory(standbyOf.dir, shard),
+    activeId: standbyOf?.identity.id,
     retrying: (reason) => post({ type: 'event', event: { event: 'retry', reason } }),
     dropStaleKeys: () =>
       dropsStaleKeys && store.isDurable && driver.hooks.mayDropStaleKeys && driver.applied > 0
@@ -257,7 +258,7 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
     // After quorum loss, a cluster without data directories can restart from the logs of a minority. Then, as after a
     // power failure, the leader can be missing entries that we applied (rule L6).
     isUnsynced: isUnsynced(deps) || bootstrap.isDurable === false,
-    isStandby: deps.setup.joined !== undefined,
+    isStandby: deps.setup.standbyOf !== undefined,
     isNonHost: isPartialMode(deps),
     oldestVersion: versions.oldest,
     newestVersion: versions.newest,
@@ -318,12 +319,12 @@ function remarkOn({ network, bootstrap }: ShardDeps, id: MemberId, name: string)
 
 /** Whether `leader` has this process's directory, and the application does not depend on `staleness()` (rule E16). */
 function allowsRest({ setup, self }: ShardDeps, leader: number): boolean {
-  return leader === (setup.joined?.identity.id ?? self) && setup.watchesStaleness[0] === 0;
+  return leader === (setup.standbyOf?.identity.id ?? self) && setup.watchesStaleness[0] === 0;
 }
 
 /** Creates the driver from the shard's own components and those shared by all shards of the worker. */
 function newDriver(deps: ShardDeps, parts: DriverParts & Pick<ShardDriverDeps, 'sendSnapshot'>): ShardDriver {
-  const { setup, shard, post, guardEntry: guard, alarm } = deps;
+  const { setup, shard, post, guardEntry, alarm } = deps;
   const { clock } = deps.platform;
   return new ShardDriver({
     ...parts,
@@ -333,7 +334,7 @@ function newDriver(deps: ShardDeps, parts: DriverParts & Pick<ShardDriverDeps, '
     versions: deps.platform.versions,
     commitDurations: setup.timings?.[shard]?.commit,
     post,
-    guard,
+    guardEntry,
     alarm,
     failFast: setup.settings.failFast,
     readLeases: setup.settings.readLeases,
@@ -373,7 +374,11 @@ function changesDeps(
   };
 }
 
-async function recover(deps: ShardDeps, dir: string | undefined, bytesAfter: BytesAfter): Promise<StoredLog> {
+async function openStoredLog(
+  deps: ShardDeps,
+  dir: string | undefined,
+  bytesAfter: BytesAfter,
+): Promise<StoredLog> {
   const { disk, shard, bootstrap, fault, kept } = deps;
   if (kept?.opened !== undefined) return kept.opened(bytesAfter);
   if (dir === undefined) {

@@ -11,8 +11,8 @@ import { KnownMembers } from '../members/known-members.js';
 import { Mesh } from '../members/mesh.js';
 import { PartialModeMemberService, PartialModeReports } from '../partial/worker/partial-reports.js';
 import type { DriverStatus } from '../protocol.js';
+import { LeaderBalancer } from '../reports/leader-balancer.js';
 import { MemberService } from '../reports/member-service.js';
-import { Placement } from '../reports/placement.js';
 import { Reports } from '../reports/reports.js';
 import { Roster } from '../reports/roster.js';
 import { Siblings } from '../sharing/siblings.js';
@@ -34,7 +34,7 @@ function awaitedName(request: MemberRequest): string | false {
 /** The table of connected processes, and the components that work from it. */
 export class PeerNetwork implements Network {
   readonly connected = new Map<MemberId, ConnectedPeer>();
-  readonly placement = new Placement(this.connected);
+  readonly balancer = new LeaderBalancer(this.connected);
   readonly roster: Roster = new Roster(this);
   readonly run: Run;
   readonly sockets: Sockets;
@@ -68,14 +68,14 @@ export class PeerNetwork implements Network {
       mesh: this.mesh,
       needsSuccessor: isDiscovered && dir === undefined,
       leader: () => this.#leader(),
-      status: () => run.worker.status(),
+      status: () => run.shards.status(),
       change: (request) => this.#withWork(request, this.#change(request)),
       recover: run.recover,
       peers: () => this.roster.list(),
       clock: platform.clock,
     });
     this.reports = new (isPartialMode ? PartialModeReports : Reports)(this);
-    this.subscribers = run.lasting.subscribers;
+    this.subscribers = run.processState.subscribers;
     this.subscribers.attach({ network: this, self: self.id });
     this.siblings = new Siblings({
       self: self.id,
@@ -83,9 +83,9 @@ export class PeerNetwork implements Network {
       clock: platform.clock,
       active: () => this.sockets.active,
       countOpenStandbys: () => this.sockets.standbys?.countOpenOthers() ?? 0,
-      answer: run.lasting.answerSibling,
+      answer: run.processState.answerSibling,
     });
-    this.hints = new AccessHints(setup.shards, this, run.lasting.hasJoined);
+    this.hints = new AccessHints(setup.shards, this, run.processState.hasJoined);
     this.sockets = new Sockets(this);
   }
 
@@ -111,20 +111,20 @@ export class PeerNetwork implements Network {
   }
 
   #maintain(): void {
-    const { self, worker, membership, platform } = this.run;
+    const { self, shards, membership, platform } = this.run;
     this.sockets.maintainDirectory();
     this.roster.liveStandbys = this.sockets.standbys?.countLiveOthers() ?? 0;
-    const statuses = worker.status();
+    const statuses = shards.status();
     this.hints.tick(statuses);
     this.#sampleWork(statuses);
-    const moves = this.placement.moves(self.id, statuses, platform.clock.now());
+    const moves = this.balancer.moves(self.id, statuses, platform.clock.now());
     // The report announces the transfers, so it must leave before they start. This call also polls the last connection
     // error of each unreachable member, which changes without an event.
     this.changed('brief', statuses);
     // If only our own connection to a member failed, no new report will bring its address.
     if (!this.known.members?.every(({ id }) => id === self.id || this.isUp(id))) this.sockets.dial();
-    if (!this.placement.isLeaving) this.reports.tick();
-    for (const { shard, to, reason } of moves) worker.transfer(shard, to, reason);
+    if (!this.balancer.isClosing) this.reports.tick();
+    for (const { shard, to, reason } of moves) shards.transfer(shard, to, reason);
     membership.admit();
     this.listed.join();
     this.listed.declineOffers();
@@ -135,24 +135,24 @@ export class PeerNetwork implements Network {
 
   /** Prints what keeps this process out of elections. Without open shards, it has no Raft core that could say so. */
   #debugWaits(debug: Debug): void {
-    const { membership, worker } = this.run;
+    const { membership, shards } = this.run;
     const { wait, rollCall } = this.listed;
     const [work] = this.work;
-    if (!membership.hasRecord) {
+    if (!membership.hasCluster) {
       const missing =
         rollCall.wait?.for === 'answers' ? `; missing: ${rollCall.wait.addresses.join(', ')}` : '';
       const reason = membership.whyNotBootstrap() ?? `a new one needs every process in peers (L7)${missing}`;
       debug(`belongs to no cluster yet, so it neither votes nor campaigns: ${reason}`);
-    } else if (worker.rollCallShard(0) === undefined)
+    } else if (shards.rollCallShard(0) === undefined)
       debug(`neither votes nor campaigns until its shards have started${work ? `: ${workText(work)}` : ''}`);
     if (wait !== undefined) debug(`waits: ${wait.reason}`);
   }
 
   /** Tells a pending `open()` how far this process, the members and its directory's active process have come (rule S7). */
   #sampleWork(statuses: readonly DriverStatus[]): void {
-    const { worker, lasting } = this.run;
-    this.work = worker.work(statuses, !lasting.hasJoined);
-    if (lasting.hasJoined) return;
+    const { shards, processState } = this.run;
+    this.work = shards.work(statuses, !processState.hasJoined);
+    if (processState.hasJoined) return;
     this.work = [...this.work, ...this.hints.work];
     const isAwaited = ({ id, name, cluster }: ConnectedPeer) =>
       id === this.sockets.active || cluster?.isVoter || this.known.members?.some((one) => one.name === name);
@@ -169,11 +169,11 @@ export class PeerNetwork implements Network {
    */
   changed(report: 'none' | 'brief' | 'complete' = 'brief', statuses?: readonly DriverStatus[]): void {
     const { run } = this;
-    if (report !== 'none') this.reports.send(statuses ?? run.worker.status(), report === 'complete');
+    if (report !== 'none') this.reports.send(statuses ?? run.shards.status(), report === 'complete');
     const peers = this.roster.list();
     if (JSON.stringify(peers) === JSON.stringify(run.peers)) return;
     run.peers = peers;
-    run.lasting.post({ type: 'peers', peers });
+    run.processState.post({ type: 'peers', peers });
   }
 
   up(peer: ConnectedPeer): void {
@@ -184,7 +184,7 @@ export class PeerNetwork implements Network {
     if (peer.waiting !== undefined) this.roster.liveStandbys = this.sockets.standbys?.countLiveOthers() ?? 0;
     // The application must know the process before it gets an event about it.
     this.changed('none');
-    run.worker.up(peer.id);
+    run.shards.up(peer.id);
     run.emit({ event: 'peer', name: peer.name, isConnected: true });
     this.subscribers.up(peer);
     // The first report must say whether a probe may still find the new peer in our list.
@@ -200,10 +200,10 @@ export class PeerNetwork implements Network {
     const peer = this.connected.get(id);
     if (peer === undefined) return;
     this.connected.delete(id);
-    for (const part of [this.subscribers, this.known, this.service, this.siblings, this.run.worker])
+    for (const part of [this.subscribers, this.known, this.service, this.siblings, this.run.shards])
       part.down(id);
     this.run.membership.down(peer);
-    const isPlanned = peer.report?.isClosing === true || (this.#isClosed && this.placement.isLeaving);
+    const isPlanned = peer.report?.isClosing === true || (this.#isClosed && this.balancer.isClosing);
     this.run.emit({ event: 'peer', name: peer.name, isConnected: false, isPlanned });
     // Report a lost connection to a member immediately. Otherwise another voter may stop in the belief that the
     // remaining majority is still connected (rule C17). Other disconnects wait for the periodic report, or scaling down
@@ -220,7 +220,7 @@ export class PeerNetwork implements Network {
   }
 
   get hasFeeds(): boolean {
-    return this.run.lasting.feedReadAtMs !== undefined;
+    return this.run.processState.feedReadAtMs !== undefined;
   }
 
   /** Announces the address of this process's RESP server to the peers. */
@@ -273,11 +273,11 @@ export class PeerNetwork implements Network {
 
   /** Executes a request on the leader. If it waits for a process whose transfers fail, the reply says why. */
   #change(request: MemberRequest): MemberReply {
-    const reply = this.run.worker.change(request);
+    const reply = this.run.shards.change(request);
     // Moves carry their own failures.
     if (reply.done || reply.moves !== undefined) return reply;
     const peer = [...this.connected.values()].find(({ name }) => name === awaitedName(request));
-    const failure = peer && this.run.worker.transferFailure(peer.id);
+    const failure = peer && this.run.shards.transferFailure(peer.id);
     return failure
       ? { ...reply, reason: `${reply.reason} (the last transfer has failed: ${failure})` }
       : reply;
@@ -303,7 +303,7 @@ export class PeerNetwork implements Network {
 
   /** Returns the leader of shard 0. */
   #leader(): MemberId | 'self' {
-    const leader = this.run.worker.status().find(({ shard }) => shard === 0)?.leader ?? 0;
+    const leader = this.run.shards.status().find(({ shard }) => shard === 0)?.leader ?? 0;
     return leader === this.run.self.id ? 'self' : leader;
   }
 
@@ -324,8 +324,8 @@ export class PeerNetwork implements Network {
   }
 
   /** Announces that this process is about to close, so that peers expect the disconnect and do not transfer leadership to it. */
-  leave(): void {
-    this.placement.isLeaving = true;
+  announceClosing(): void {
+    this.balancer.isClosing = true;
     this.changed();
   }
 }

@@ -9,7 +9,7 @@ import { closePreloadedArchive, preloadArchive } from '../archive/thread.js';
 import type { Caller, Callers } from '../callers.js';
 import { RescueWriter } from '../damage/rescue-writer.js';
 import { failureOf } from '../failure.js';
-import { joined, type LifeCycleDeps, leave } from '../members/life-cycle.js';
+import { type LifeCycleDeps, leave, waitUntilJoined } from '../members/join-and-leave.js';
 import type {
   ApplicationCalls,
   DriverStatus,
@@ -19,11 +19,11 @@ import type {
   WorkerCalls,
   WorkerSetup,
 } from '../protocol.js';
-import { type Prepared, preparePromotion } from '../sharing/preparation.js';
+import { type Prepared, preparePromotion } from '../sharing/prepare-promotion.js';
 import { catchUp } from './catch-up.js';
-import { layoutOf } from './layout.js';
 import type { WorkerPlatform } from './platform.js';
-import { type Lasting, Run } from './run.js';
+import { replicationModeOf } from './replication-mode.js';
+import { type ProcessState, Run } from './run.js';
 
 /** In a handover: the timeout for the leadership transfers, and again for the final backup upload. */
 const HAND_OVER_STEP_MS = 2_000;
@@ -36,7 +36,7 @@ export class PeerWorker {
   readonly #ports: readonly (MessagePort | undefined)[];
   readonly #platformOf: (setup: WorkerSetup) => WorkerPlatform;
   readonly #callers: Callers;
-  readonly #lasting: Lasting;
+  readonly #processState: ProcessState;
   readonly #archiveLoaded: Promise<void>;
   /** While `run` is being replaced: the handlers of the messages that have arrived meanwhile. */
   #postponed: (() => void)[] | undefined;
@@ -45,48 +45,48 @@ export class PeerWorker {
   #rescue: RescueWriter | undefined;
 
   constructor(setup: WorkerSetup, port: MessagePort, platformOf: (setup: WorkerSetup) => WorkerPlatform) {
-    const { respPort } = setup;
-    const layout = layoutOf(setup.settings);
+    const { respWorkerPort } = setup;
+    const replicationMode = replicationModeOf(setup.settings);
     const toApplication: Caller = (message) => port.postMessage(message);
-    const toRespWorker: Caller = (message) => respPort?.postMessage(message);
-    this.#ports = [respPort, port];
+    const toRespWorker: Caller = (message) => respWorkerPort?.postMessage(message);
+    this.#ports = [respWorkerPort, port];
     this.#platformOf = platformOf;
-    this.#callers = new layout.Callers(toApplication, toRespWorker);
+    this.#callers = new replicationMode.Callers(toApplication, toRespWorker);
     const application = this.#serve(port, toApplication);
-    if (respPort !== undefined) this.#serve(respPort, toRespWorker);
+    if (respWorkerPort !== undefined) this.#serve(respWorkerPort, toRespWorker);
     const platform = platformOf(setup);
-    this.#lasting = {
-      layout,
+    this.#processState = {
+      replicationMode,
       subscribers: platform.subscribers(setup, platform.clock),
       post: (message) => this.#callers.post(message),
       answerSibling: (request) => application.call('answerSibling', request),
       hasJoined: false,
       optionDifferences: [],
     };
-    this.run = new Run(setup, platform, this.#lasting);
+    this.run = new Run(setup, platform, this.#processState);
     void this.run.start();
     this.#archiveLoaded = prepareUploads(setup);
   }
 
   readonly #calls: WorkerCalls = {
     status: () => {
-      this.run.worker.disk.recordSyncs();
+      this.run.shards.disk.recordSyncs();
       const opened = this.run.openedStatus(this.run.peers);
       if (opened === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
       return { ...opened, sendQueueBytes: this.run.network.sockets.link?.queuedBytes ?? 0 };
     },
     askSiblings: (request) => this.run.network.siblings.ask(request),
-    voteStates: () => this.run.worker.status(),
+    voteStates: () => this.run.shards.status(),
     changeMembers: (request) => this.run.network.request(request),
-    transfer: (shard, to) => this.run.worker.transfer(shard, to),
+    transfer: (shard, to) => this.run.shards.transfer(shard, to),
     setTls: (tls) => this.run.network.sockets.setTls(tls),
     setResp: (resp) => this.run.network.setResp(resp),
-    joined: (standbys) => this.joined(standbys),
+    waitUntilJoined: (standbys) => this.waitUntilJoined(standbys),
     promote: (setup) => this.promote(setup),
     handOver: (setup) => this.handOver(setup),
-    stopWaiting: () => this.run.worker.disk.stopWaiting(),
+    stopWaiting: () => this.run.shards.disk.stopWaiting(),
     setOptionDifferences: (differences) => {
-      this.#lasting.optionDifferences = differences;
+      this.#processState.optionDifferences = differences;
     },
     restoreIdentity: () => void (this.run.hasEnded || this.run.identity?.restore()),
     drain: () => {
@@ -94,14 +94,14 @@ export class PeerWorker {
       void this.#drain();
       return this.#drained.promise;
     },
-    replaceDamage: (isFirst) => this.run.worker.replaceDamage(isFirst),
+    replaceDamage: (isFirst) => this.run.shards.replaceDamage(isFirst),
     rescue: (dir) => {
       this.#rescue ??= new RescueWriter(dir, this.run.platform.clock, () => this.run.rescueSource());
       return this.#rescue.progress;
     },
     leave: (timeoutMs) => this.leave(timeoutMs),
-    flush: (timeoutMs, isLastCopy) => this.run.worker.backups.flush(timeoutMs, isLastCopy),
-    fault: (failure) => this.run.worker.fault(failure),
+    uploadFinalWrites: (timeoutMs, isLastCopy) => this.run.shards.backups.flush(timeoutMs, isLastCopy),
+    fault: (failure) => this.run.shards.fault(failure),
     stop: () => void this.#stop(),
   };
 
@@ -117,7 +117,7 @@ export class PeerWorker {
       else if (!('type' in message)) link.receive(message);
       else {
         this.#callers.accept(caller, message);
-        this.run.worker.application(message);
+        this.run.shards.onCallerMessage(message);
       }
     };
     from.on('message', receive);
@@ -129,7 +129,7 @@ export class PeerWorker {
     return {
       ...this.run.setup.settings,
       clock: this.run.platform.clock,
-      rules: this.#lasting.layout.voteRules,
+      rules: this.#processState.replicationMode.voteRules,
       status: () => this.#status(),
       peers: () => this.run.peers,
       mesh: () => this.run.network.mesh,
@@ -141,43 +141,43 @@ export class PeerWorker {
     if (this.#postponed !== undefined) await new Promise<void>((resolve) => this.#postponed?.push(resolve));
     // Abort the caller's polling loop, which would otherwise keep this thread alive.
     if (this.run.hasEnded) throw storeClosed();
-    return this.run.worker.status();
+    return this.run.shards.status();
   }
 
-  async joined(standbys: number): Promise<void> {
+  async waitUntilJoined(standbys: number): Promise<void> {
     this.run.identity?.caughtUp();
-    await Promise.all([joined(this.#lifeCycle), this.#archiveLoaded]);
+    await Promise.all([waitUntilJoined(this.#lifeCycle), this.#archiveLoaded]);
     await catchUp({
       clock: this.run.platform.clock,
       openTimeoutMs: this.run.setup.settings.openTimeoutMs,
-      backlogs: () => this.#status().then((statuses) => this.run.worker.backlogs(statuses)),
+      backlogs: () => this.#status().then((statuses) => this.run.shards.backlogs(statuses)),
       work: () => this.run.network.work,
     });
     // While this process caught up, a vote may have become vacant, or a connection between voters may have failed.
-    await joined(this.#lifeCycle);
-    await this.#lasting.subscribers.untilReported(() => {
+    await waitUntilJoined(this.#lifeCycle);
+    await this.#processState.subscribers.untilReported(() => {
       const { roster } = this.run.network;
       const connected = roster.processes?.filter(({ hasLock }) => !hasLock) ?? [];
       return connected.length < standbys || roster.list().some((peer) => peer.isReachedByOthers);
     });
-    await this.run.network.hints.copied(() => this.run.worker.status());
-    this.#lasting.hasJoined = true;
+    await this.run.network.hints.copied(() => this.run.shards.status());
+    this.#processState.hasJoined = true;
     // In the standbys of this directory, `open()` waits for this report.
     this.run.network.changed();
   }
 
   async promote(next: WorkerSetup): Promise<Failure | undefined> {
-    const { worker, network, platform } = this.run;
+    const { shards, network, platform } = this.run;
     let failure: Failure | undefined;
     let prepared: Prepared;
     // To the other peers, this standby is about to close. Announce that early, or the disconnect could overtake the report.
-    network.leave();
+    network.announceClosing();
     network.subscribers.announceReturn(true);
     try {
       prepared = await preparePromotion(next, {
         ...platform,
-        disk: worker.disk,
-        logOf: (shard) => worker.logOf(shard),
+        disk: shards.disk,
+        logOf: (shard) => shards.logOf(shard),
         onLogError: (error) => failure ?? this.run.fail(error),
       });
     } catch (error) {
@@ -185,10 +185,10 @@ export class PeerWorker {
       // A standby that declines the lock tries again, and would hit the same bug forever.
       if (isBug(error)) this.run.fail(error);
       network.subscribers.announceReturn(false);
-      if (this.#drained === undefined) network.placement.isLeaving = false;
-      await worker.disk.closeLogs();
+      if (this.#drained === undefined) network.balancer.isClosing = false;
+      await shards.disk.closeLogs();
       next.listPort?.close();
-      worker.promotionFailure = failure.message;
+      shards.promotionFailure = failure.message;
       return failure;
     }
     await this.#replaceRun(next, prepared);
@@ -201,14 +201,14 @@ export class PeerWorker {
    * writes, because all processes may stop before the next active process becomes leader.
    */
   async handOver(next: WorkerSetup): Promise<void> {
-    const { worker, network } = this.run;
-    network.leave();
+    const { shards, network } = this.run;
+    network.announceClosing();
     network.subscribers.announceReturn(true);
-    await worker.transferAll(HAND_OVER_STEP_MS);
-    await worker.backups.uploadLastWrites(HAND_OVER_STEP_MS);
+    await shards.transferAll(HAND_OVER_STEP_MS);
+    await shards.backups.uploadLastWrites(HAND_OVER_STEP_MS);
     await this.#replaceRun(next, undefined);
     // If the store has faulted, the log files are still open. Close them before the directory lock is released.
-    await worker.disk.closeLogs();
+    await shards.disk.closeLogs();
   }
 
   /**
@@ -224,7 +224,7 @@ export class PeerWorker {
       else {
         const kept = previous.kept.map((shard, at) => ({ ...shard, opened: prepared?.logs[at] }));
         const platform = { ...this.#platformOf(next), ...previous.platform };
-        this.run = new Run(next, platform, this.#lasting, { kept, identity: prepared?.identity });
+        this.run = new Run(next, platform, this.#processState, { kept, identity: prepared?.identity });
         const started = this.run.start();
         void prepareUploads(next);
         await started;
@@ -240,8 +240,8 @@ export class PeerWorker {
   /** If the run is replaced meanwhile, its pending requests move to the next run, which `#replaceRun` drains in turn. */
   async #drain(): Promise<void> {
     const { run } = this;
-    run.network.leave();
-    await run.worker.drain();
+    run.network.announceClosing();
+    await run.shards.drain();
     if (run === this.run && this.#postponed === undefined) this.#drained?.resolve();
   }
 
@@ -261,13 +261,13 @@ export class PeerWorker {
     closePreloadedArchive();
     await this.#rescue?.close();
     await this.run.stop();
-    this.#callers.post({ type: 'stopped', damage: this.run.worker.damage });
+    this.#callers.post({ type: 'stopped', damage: this.run.shards.damage });
     for (const port of this.#ports) port?.close();
     this.stopped.resolve();
   }
 }
 
 /** A standby preloads the upload code, so that it has no code to load once it gets the lock (rule W3). */
-async function prepareUploads({ joined }: WorkerSetup): Promise<void> {
-  if (joined?.backup !== undefined) await preloadArchive(joined.backup);
+async function prepareUploads({ standbyOf }: WorkerSetup): Promise<void> {
+  if (standbyOf?.backup !== undefined) await preloadArchive(standbyOf.backup);
 }

@@ -33,11 +33,11 @@ import type {
 import type { KeptShard } from '../sharing/promotion.js';
 import { lastFeedRead } from '../snapshot/feed-use.js';
 import { SnapshotStore } from '../snapshot/snapshot-store.js';
-import type { Layout } from './layout.js';
 import { PeerNetwork } from './peer-network.js';
 import type { WorkerPlatform } from './platform.js';
+import type { ReplicationMode } from './replication-mode.js';
+import { ShardSet, type Suspended } from './shard-set.js';
 import { syncsFirst } from './shard-status.js';
-import { ShardWorker, type Suspended } from './shard-worker.js';
 
 /**
  * How long a process listens before it bootstraps a cluster (rules L7, C16). If an existing cluster lists the process,
@@ -47,8 +47,8 @@ import { ShardWorker, type Suspended } from './shard-worker.js';
 const BOOTSTRAP_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
 
 /** What all runs of a process share. */
-export interface Lasting {
-  readonly layout: Layout;
+export interface ProcessState {
+  readonly replicationMode: ReplicationMode;
   readonly post: PostFromShard;
   readonly subscribers: ReturnType<WorkerPlatform['subscribers']>;
   /** Asks the application's thread to answer another process that shares the directory. */
@@ -77,14 +77,14 @@ export class Run {
   /** Handles recovery requests, which need no leader. */
   readonly recover: (request: LeaderlessRequest) => MemberReply | Promise<MemberReply>;
   readonly network: PeerNetwork;
-  readonly worker: ShardWorker;
+  readonly shards: ShardSet;
   /** Undefined without a usable directory, and while a directory that has lost data is waiting to be replaced. */
   identity: Identity | undefined;
   /** The members and the running processes, as last reported to the application. */
   peers: readonly PeerInfo[] = [];
   /** Set by a fault, and by {@link stop}. */
   hasEnded = false;
-  readonly lasting: Lasting;
+  readonly processState: ProcessState;
   readonly #kept: readonly KeptShard[] | undefined;
   readonly #lastRun: Omit<Bootstrapped, 'type' | 'bootstrap' | 'self'>;
   servedTime: ReturnType<WorkerPlatform['servedTime']> | undefined;
@@ -93,13 +93,13 @@ export class Run {
   constructor(
     setup: WorkerSetup,
     platform: WorkerPlatform,
-    lasting: Lasting,
+    processState: ProcessState,
     inherited?: { readonly kept: readonly KeptShard[]; readonly identity: Identity | undefined },
   ) {
     this.setup = setup;
     this.platform = platform;
     this.debug = platform.debug;
-    this.lasting = lasting;
+    this.processState = processState;
     this.#kept = inherited?.kept;
     const identity = inherited ? inherited.identity : this.#openIdentity();
     if (identity !== undefined) this.#useIdentity(identity);
@@ -109,13 +109,19 @@ export class Run {
     const incarnation = identity?.incarnation ?? platform.newIncarnation();
     this.self = memberOf({ ...setup.settings.self, id: memberIdOf(incarnation), zone: setup.settings.zone });
     this.traits = traitsOf(this, incarnation);
-    const stored = identity ?? setup.joined?.identity;
-    const { membership, recover } = lasting.layout.newMembership(this, stored?.bootstrap);
+    const stored = identity ?? setup.standbyOf?.identity;
+    const { membership, recover } = processState.replicationMode.newMembership(this, stored?.bootstrap);
     membership.setVersion(identity?.version ?? 0);
     this.membership = membership;
     this.recover = recover;
     this.network = new PeerNetwork(this, stored?.members ?? []);
-    this.worker = new ShardWorker(setup, this.network, lasting.post, (why) => this.#faulted(why), platform);
+    this.shards = new ShardSet(
+      setup,
+      this.network,
+      processState.post,
+      (failure) => this.#faulted(failure),
+      platform,
+    );
   }
 
   #openIdentity(): Identity | undefined {
@@ -124,7 +130,7 @@ export class Run {
     } catch (error) {
       // Catch-all: this faults the store. `fail` needs the worker, which does not exist yet.
       this.hasEnded = true;
-      this.lasting.post({ type: 'fault', failure: failureOf(error) });
+      this.processState.post({ type: 'fault', failure: failureOf(error) });
       return undefined;
     }
   }
@@ -144,7 +150,7 @@ export class Run {
     const { bootstrap } = this.membership;
     try {
       await retryWhileInUse(() => this.network.start(), this.#kept !== undefined);
-      this.worker.backups.start();
+      this.shards.backups.start();
       if (bootstrap !== undefined) await this.openShards(bootstrap);
       else this.network.listed.bootstrapAfter(bootstrapDelayMs(this.setup.settings));
     } catch (error) {
@@ -157,15 +163,15 @@ export class Run {
     checkTimers(bootstrap, this.setup.settings.givenTimers);
     const bootstrapped = { type: 'bootstrapped', bootstrap, self: this.self.id, ...this.#lastRun } as const;
     this.network.membersChanged();
-    this.lasting.post(bootstrapped);
-    return this.worker.begin(bootstrapped, this.#kept);
+    this.processState.post(bootstrapped);
+    return this.shards.begin(bootstrapped, this.#kept);
   }
 
   /** Ends this run, and returns what the next one continues with. Resolves to undefined after a fault. */
   async suspend(): Promise<Suspended | undefined> {
-    this.worker.endReadLeases();
+    this.shards.endReadLeases();
     await this.network.close();
-    const suspended = await this.worker.suspend();
+    const suspended = await this.shards.suspend();
     await this.servedTime?.close();
     if (this.hasEnded) return undefined;
     this.identity?.close(true);
@@ -174,14 +180,14 @@ export class Run {
 
   /** Returns the log that has applied the last entry of a shard. That is the previous run's if this one could not open it. */
   logOf(shard: number): KeptShard['replicated'] | undefined {
-    return this.worker.logOf(shard) ?? this.#kept?.[shard]?.replicated;
+    return this.shards.logOf(shard) ?? this.#kept?.[shard]?.replicated;
   }
 
   /** After a fault: hands the shards to a rescue, or throws if their keys cannot be trusted (rule S11). */
   rescueSource(): RescueSource {
     const { setup, platform } = this;
     const { bootstrap } = this.membership;
-    this.worker.prepareRescue();
+    this.shards.prepareRescue();
     invariant(bootstrap !== undefined, 'S11: a process that has the data belongs to a cluster');
     const own = { name: setup.settings.self.name, members: this.identity?.members ?? [] };
     const stores = setup.shards.map(
@@ -189,7 +195,7 @@ export class Run {
     );
     return {
       shards: setup.shards,
-      member: { ...(setup.joined?.identity ?? own), bootstrap },
+      member: { ...(setup.standbyOf?.identity ?? own), bootstrap },
       machineOf: (keyspace) => platform.machine(keyspace),
       logOf: (shard) => this.logOf(shard),
       encode: ({ shard, keyspace }, entryId, state) =>
@@ -200,19 +206,19 @@ export class Run {
   /** Ends the last run. */
   async stop(): Promise<void> {
     this.hasEnded = true;
-    const isClean = await this.worker.stop();
+    const isClean = await this.shards.stop();
     // A shard that failed to open, or an interrupted promotion, can leave a log open.
-    await this.worker.disk.closeLogs();
+    await this.shards.disk.closeLogs();
     await this.network.close();
-    this.lasting.subscribers.close();
+    this.processState.subscribers.close();
     await this.servedTime?.close();
-    this.identity?.close(isClean, this.worker.settledTerms());
+    this.identity?.close(isClean, this.shards.settledTerms());
     this.setup.listPort?.close();
   }
 
   /** Faults the store. */
   fail(error: unknown): void {
-    this.worker.fault(failureOf(error));
+    this.shards.fault(failureOf(error));
   }
 
   /** Defers the fault, which closes all connections, so that a refused peer still receives the reason. */
@@ -238,12 +244,12 @@ export class Run {
   }
 
   emit(event: WorkerEvent): void {
-    this.lasting.post({ type: 'event', event });
+    this.processState.post({ type: 'event', event });
   }
 
   openedStatus(peers: readonly PeerInfo[]): OpenedStatus | undefined {
-    const opened = this.worker.openedStatus(peers);
-    return opened && { ...opened, optionDifferences: this.lasting.optionDifferences };
+    const opened = this.shards.openedStatus(peers);
+    return opened && { ...opened, optionDifferences: this.processState.optionDifferences };
   }
 
   /** Reports a refused connection, in either direction. */
@@ -255,10 +261,10 @@ export class Run {
   /** Returns when any process last had a change feed, after merging in the time `reported` by a peer. */
   noteFeeds(reported?: number): number | undefined {
     const hasReaders = this.setup.shards.some(({ keyspace }) => native.hasChangeReaders(keyspace));
-    const known = [this.lasting.feedReadAtMs, reported, this.identity?.feedReadAtMs];
+    const known = [this.processState.feedReadAtMs, reported, this.identity?.feedReadAtMs];
     const readAtMs = lastFeedRead(known, hasReaders, this.platform.clock.wall());
     if (readAtMs !== undefined) this.identity?.setFeedReadAt(readAtMs);
-    this.lasting.feedReadAtMs = readAtMs;
+    this.processState.feedReadAtMs = readAtMs;
     return readAtMs;
   }
 
@@ -269,10 +275,10 @@ export class Run {
     const members = configuration.members.map(({ name }) => name);
     const voters = configuration.members.filter(({ id }) => id !== 0).map(({ name }) => name);
     // At startup, assume that all members vote, so that the event is emitted only if a voter is missing.
-    const before = this.lasting.reportedVoters ?? { voters: members, members };
-    this.lasting.reportedVoters = { voters, members };
+    const before = this.processState.reportedVoters ?? { voters: members, members };
+    this.processState.reportedVoters = { voters, members };
     if (!isDeepStrictEqual(before, { voters, members })) this.emit({ event: 'voters', voters, members });
-    const warning = this.lasting.layout.warningOf?.(configuration);
+    const warning = this.processState.replicationMode.warningOf?.(configuration);
     if (warning !== undefined) this.emit(warning);
   }
 
@@ -281,7 +287,9 @@ export class Run {
     const { shards, timers, dir, limits } = this.setup.settings;
     const fixed = { shards, timers, limits: { ...limits }, version, isDurable: dir !== undefined };
     const bootstrap = bootstrapOf(members, fixed, this.platform.clock);
-    return this.worker.backups.completeBootstrap(this.lasting.layout.completeBootstrap(bootstrap));
+    return this.shards.backups.completeBootstrap(
+      this.processState.replicationMode.completeBootstrap(bootstrap),
+    );
   }
 
   /** Persists the bootstrap record on joining a cluster. If this process had lost data, its old files are moved aside. */

@@ -3,7 +3,7 @@ import type { MemberId } from '../../raft/types.js';
 import type { Work } from '../../status/progress.js';
 import type { ShardStatus } from '../../status/status.js';
 import type { DriverStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
-import { nameAmong, withoutWaiting } from '../store-status.js';
+import { nameAmong, withoutStandbys } from '../store-status.js';
 import type { OpenedShard } from './open-shard.js';
 
 /** Builds the public status of a shard. `synced` is the last index that each process has fsynced, for `WAITAOF`. */
@@ -13,7 +13,7 @@ export function shardStatusOf(
   synced: DriverStatus['matches'],
   peers: readonly PeerInfo[],
 ): ShardStatus {
-  const shown = withoutWaiting(peers);
+  const shown = withoutStandbys(peers);
   // The leader's report can list a process that has since left, or that only the leader is connected to.
   const byName = (indexes: DriverStatus['matches'] = []) =>
     Object.fromEntries(
@@ -67,7 +67,7 @@ export function replayOf(
   if (applied >= end || lastIndex === 0 || !driver.raft.hosting.hasState) return undefined;
   const start = Math.min(applied, driver.replayStart);
   const amount = { shard, done: applied - start, total: end - start };
-  if (!driver.ready) return { step: 'replay', ...amount, position: applied, endsByItself: driver.applying };
+  if (!driver.isReady) return { step: 'replay', ...amount, position: applied, endsByItself: driver.applying };
   const endsByItself = driver.applyingMs > LONG_COMMAND_MS;
   return isOpening || endsByItself ? { step: 'catchUp', ...amount, endsByItself } : undefined;
 }

@@ -133,7 +133,7 @@ export class Sockets {
       },
       checkPeer: (hello) => membership.checkPeer(hello),
       onBytes: (from, bytes, start, end) =>
-        membership.sharesCluster(from) ? this.#run.worker.logDriver.receive(from, bytes, start, end) : start,
+        membership.sharesCluster(from) ? this.#run.shards.logDriver.receive(from, bytes, start, end) : start,
       onFrame: (from, frame) => this.#receive(from, frame),
       onUp: (id, hello) =>
         this.#network.up(connectedPeerOf(hello, platform.clock.now(), this.link?.hostOf(id))),
@@ -187,11 +187,11 @@ export class Sockets {
     switch (frame.kind) {
       case FrameKind.heartbeats:
         for (const { shard, message } of decodeHeartbeats(frame.body))
-          this.#run.worker.message(shard, sentBy(from, message));
+          this.#run.shards.message(shard, sentBy(from, message));
         break;
       case FrameKind.heartbeatReplies:
         for (const { shard, message } of decodeHeartbeatReplies(frame.body))
-          this.#run.worker.message(shard, sentBy(from, message));
+          this.#run.shards.message(shard, sentBy(from, message));
         break;
       case FrameKind.memberRequest:
         this.#network.service.requested(from, frame.body);
@@ -206,10 +206,10 @@ export class Sockets {
         this.#network.hints.received(from, frame.shard, frame.body);
         break;
       case FrameKind.message:
-        this.#run.worker.message(frame.shard, sentBy(from, decodeMessage(frame.body)));
+        this.#run.shards.message(frame.shard, sentBy(from, decodeMessage(frame.body)));
         break;
       default:
-        this.#run.worker.frame(from, frame.kind, frame.shard, frame.body);
+        this.#run.shards.frame(from, frame.kind, frame.shard, frame.body);
     }
   }
 }

@@ -9,8 +9,8 @@ if (parentPort === null) throw new Error('this file is the entry point of a work
 const peer = new PeerWorker(workerData, parentPort, workerPlatformOf);
 process.on('uncaughtException', faultOrExit).on('unhandledRejection', faultOrExit);
 const stopListening = listenForWakeUps(
-  () => peer.run.worker.logDriver.logs.listen(),
-  () => peer.run.worker.logDriver.wake(),
+  () => peer.run.shards.logDriver.logs.listen(),
+  () => peer.run.shards.logDriver.wake(),
   (error) => peer.run.fail(error),
 );
 void peer.stopped.promise.then(stopListening);

@@ -1,7 +1,7 @@
 /** `open`: chooses the engine for the options, and starts the store. */
 
 import type { EventEmitter } from 'node:events';
-import { type Attempt, nextAttempt } from '../../cluster/app/attempt.js';
+import { nextAttempt, type OpenAttempt } from '../../cluster/app/open-attempt.js';
 import { throwWithCaller } from '../../commands/call-error.js';
 import type { Engine } from '../../engine/engine.js';
 import { memoryEngine } from '../../engine/memory-engine.js';
@@ -27,7 +27,7 @@ import { warnOfRelativePaths } from './relative-paths.js';
 async function peerEngine(
   options: CheckedOptions,
   events: EventEmitter<StoreEvents>,
-  attempt: Attempt,
+  attempt: OpenAttempt,
 ): Promise<Engine> {
   if (options.copies !== undefined) {
     const { PartialModeEngine } = await import('../../cluster/partial/app/partial-engine.js');
@@ -123,7 +123,7 @@ export async function openAsVisitor(options: OpenOptions): Promise<Store> {
   return openChecked(checked, { timeoutMs: checked.openTimeoutMs }, false);
 }
 
-async function openChecked(checked: CheckedOptions, attempt: Attempt, isShared: boolean): Promise<Store> {
+async function openChecked(checked: CheckedOptions, attempt: OpenAttempt, isShared: boolean): Promise<Store> {
   const acl =
     checked.resp && (await (await import('../../resp-server/users/setup.js')).setupOf(checked.resp.access));
   checked.signal?.throwIfAborted();

@@ -232,7 +232,12 @@ export class MemoryArchive {
       bytesAfter: () => 0,
       configurationAt: () => ({ version: { current: this.version } }),
     };
-    const hooks = { mayUpload: true, hasKeys: true, snapshotFields: () => ({}), beginsAnew: () => false };
+    const hooks = {
+      mayUpload: true,
+      hasKeys: true,
+      snapshotFields: () => ({}),
+      isNewGeneration: () => false,
+    };
     const excerpt = (_: number, lastIndex: number) => ({
       bytes: Buffer.alloc(12),
       lastIndex,

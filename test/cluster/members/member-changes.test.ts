@@ -27,7 +27,7 @@ function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isPartialMod
     clock: { now: () => cluster.now } as Clock,
     driver: {
       leads: true,
-      ready: false,
+      isReady: false,
       raft: cluster.raft(1),
       change: (next) => cluster.do(1, (raft) => raft.change(cluster.now, next)),
       recover: (next) => cluster.do(1, (raft) => raft.recover(cluster.now, next)),

@@ -112,7 +112,7 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
           generations,
           now,
         });
-  membership.start();
+  membership.allowBootstrap();
   return { membership, connected, up, down, stored, bootstrapped, sent, failures };
 };
 

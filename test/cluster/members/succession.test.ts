@@ -53,7 +53,7 @@ function next({
       voters,
       passesToSpares: true,
       isVolatile,
-      hasData: (id) => id !== self.id && !copying.includes(id),
+      isReadyToVote: (id) => id !== self.id && !copying.includes(id),
       isOverdue: ({ id }) => overdue.includes(id),
       stays: () => true,
     },

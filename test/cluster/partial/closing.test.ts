@@ -1,6 +1,6 @@
 /** What `close()` waits for, especially with partial replication (rule C12). */
 import { describe, expect, it } from 'vitest';
-import { type LifeCycleDeps, leave } from '../../../src/cluster/members/life-cycle.js';
+import { type LifeCycleDeps, leave } from '../../../src/cluster/members/join-and-leave.js';
 import { Mesh } from '../../../src/cluster/members/mesh.js';
 import { OWN_ROWS } from '../../../src/cluster/partial/vote-rules.js';
 import type { DriverStatus, PeerInfo } from '../../../src/cluster/protocol.js';

@@ -250,7 +250,7 @@ describe('a working shard after a recovery of shard 0', () => {
       outgoing: [],
       placement: [[], ['a', 'b', 'c']],
     };
-    const view = { hasData: () => false, isRunning: (id: number) => id === 1 };
+    const view = { isReadyToVote: () => false, isRunning: (id: number) => id === 1 };
     expect(nextOfRow({ members, outgoing: [] }, decided, 1, view)).toEqual(members);
   });
 });

@@ -154,7 +154,7 @@ describe('the saving process', () => {
     writeFileSync(path, '');
     const worker: Parameters<typeof saveShards>[0] = {
       ended: new AbortController().signal,
-      worker: { post: (message: ToShard) => peer.worker.application(message) },
+      link: { post: (message: ToShard) => peer.worker.onCallerMessage(message) },
     };
     await saveShards(worker, { paths: [path], format: FORMAT }, {});
   }

@@ -42,7 +42,7 @@ class Scene {
       clock,
       hasRoom: () => this.hasRoom,
       send: (_to, outcomes) => this.#after(ONE_WAY_MS, () => this.#own.received(outcomes)),
-      guard: (work) => work(),
+      guardAndMaintain: (work) => work(),
     });
     this.#own = new OwnReads({
       shard: 1,

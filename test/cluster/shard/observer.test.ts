@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { WorkerEvent } from '../../../src/cluster/protocol.js';
-import { Observer } from '../../../src/cluster/shard/observer.js';
+import { FailoverObserver } from '../../../src/cluster/shard/failover-observer.js';
 
 describe('an observer', () => {
   const observe = () => {
     const events: WorkerEvent[] = [];
-    return { events, observer: new Observer(0, (event) => events.push(event)) };
+    return { events, observer: new FailoverObserver(0, (event) => events.push(event)) };
   };
   const status = (role: 'follower' | 'leader', leader: number, term: number) => ({
     id: 1,

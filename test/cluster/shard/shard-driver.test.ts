@@ -219,8 +219,8 @@ describe('a shard driver', () => {
     const peer = await TestPeer.follower();
     const { driver } = peer;
     const report = { index: 5, digest: 'other' };
-    driver.compared(3, report);
-    expect(() => driver.compared(2, { ...report, differs: true })).toThrow(DivergenceError);
+    driver.onDigestReport(3, report);
+    expect(() => driver.onDigestReport(2, { ...report, differs: true })).toThrow(DivergenceError);
   });
 
   it('appends held-back requests once the disk has room', async () => {

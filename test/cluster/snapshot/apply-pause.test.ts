@@ -11,7 +11,7 @@ function beginning(mebibytesAt: (second: number) => number): number {
   const pause = new ApplyPause({ driver, machine, clock }, (work) => work());
   for (; ; second++) {
     machine.receivedBytes = mebibytesAt(second) * 2 ** 20;
-    if (pause.reached()) return second;
+    if (pause.tryPause()) return second;
   }
 }
 

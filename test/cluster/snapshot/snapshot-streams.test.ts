@@ -109,7 +109,7 @@ class Peer {
       hooks: {
         lacksEntry: (index) => index > this.applied,
         hasKeys: true,
-        beginsAnew: () => false,
+        isNewGeneration: () => false,
         snapshotFields: () => ({}),
       },
       raft: {
@@ -191,7 +191,7 @@ class Peer {
       replayBytesMin: Number.POSITIVE_INFINITY,
       fault: ({ message }) => void this.events.push(`fault: ${message}`),
       failed: ({ message }) => void this.events.push(`error: ${message}`),
-      guard: (work) => work(),
+      guardAndMaintain: (work) => work(),
     };
   }
 }

@@ -109,7 +109,7 @@ const setUp = (overrides: Overrides = {}) => {
       hooks: {
         lacksEntry: (index) => index > parts.machine.applied,
         hasKeys: true,
-        beginsAnew: () => false,
+        isNewGeneration: () => false,
         snapshotFields: () => ({}),
       },
       raft: {
@@ -214,7 +214,7 @@ const setUp = (overrides: Overrides = {}) => {
       note(`fault: ${fault.message}`);
     },
     failed: ({ message }) => note(`failed: ${message}`),
-    guard: (work) => work(),
+    guardAndMaintain: (work) => work(),
   };
   const snapshots = new Snapshots(parts);
   ends.push(() => {

@@ -123,7 +123,7 @@ function unarchived(world: World, deployment: Deployment, watch: ArchiveWatch, d
   const { tips = [], isShort = true } = watch.audit.newest ?? {};
   if (owner === undefined || isShort) return 'the archive has no owner, or lacks writes that are due';
   const shard = tips.findIndex((tip, at) => {
-    const leader = owners.find((peer) => peer.driver(at)?.ready && peer.driver(at)?.leads);
+    const leader = owners.find((peer) => peer.driver(at)?.isReady && peer.driver(at)?.leads);
     return leader === undefined || leader.driver(at)?.applied !== tip?.index;
   });
   return shard < 0 ? undefined : `shard ${shard} has no leader, or the archive does not catch up with it`;

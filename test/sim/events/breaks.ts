@@ -1,7 +1,7 @@
 /** Deliberate defects in rule H9. Native code cannot be replaced, so they change the indexes in the frames that it reads. */
 
 import { decodeStreamFrame } from '../../../src/cluster/partial/events/event-stream.js';
-import { ShardWorker } from '../../../src/cluster/worker/shard-worker.js';
+import { ShardSet } from '../../../src/cluster/worker/shard-set.js';
 import { FrameKind } from '../../../src/net/codec/frame.js';
 import { hostingOf } from '../../../src/raft/partial/partial-hosting.js';
 import { type Defect, replace } from '../defect.js';
@@ -20,10 +20,10 @@ function eraseIndexes(items: Buffer, tag: number): void {
 }
 
 /** Erases the indexes in the frames that a process receives, while `applies` returns true. */
-function withoutIndex(tag: number, applies = (_worker: ShardWorker, _shard: number) => true) {
+function withoutIndex(tag: number, applies = (_worker: ShardSet, _shard: number) => true) {
   return () =>
-    replace(ShardWorker.prototype, 'frame', (original) => {
-      return function (this: ShardWorker, from, kind, shard, body) {
+    replace(ShardSet.prototype, 'frame', (original) => {
+      return function (this: ShardSet, from, kind, shard, body) {
         const hasItems = kind === FrameKind.eventsRequest || kind === FrameKind.events;
         if (hasItems && applies(this, shard)) eraseIndexes(decodeStreamFrame(body).items, tag);
         original.call(this, from, kind, shard, body);

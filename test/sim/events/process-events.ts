@@ -130,8 +130,8 @@ export class ProcessEvents {
     for (const [shard, source] of this.#sources.entries()) {
       const driver = this.#peer.driver(shard);
       if (driver === undefined) continue;
-      source.isHost = driver.ready;
-      const journal = driver.ready ? this.#peer.id : driver.raft.status().leader;
+      source.isHost = driver.isReady;
+      const journal = driver.isReady ? this.#peer.id : driver.raft.status().leader;
       source.skipped = Math.max(source.skipped, source.snapshots.get(journal) ?? 0);
     }
     this.wakeUps.poll();
@@ -195,7 +195,7 @@ export class ProcessEvents {
         const isNew = (source.log.positionOf(text) ?? 0) >= source.old;
         check(isNew, 'no message from before a restart', () => `${name} receives ${text}`);
         source.hasNews = true;
-        if (!this.#peer.driver(shard)?.ready) this.#messages.forwarded++;
+        if (!this.#peer.driver(shard)?.isReady) this.#messages.forwarded++;
       }
     }
     return true;

@@ -14,7 +14,7 @@ import { PeerWorker } from '../../../src/cluster/worker/peer-worker.js';
 import { DiskThread } from '../../../src/disk/disk-thread.js';
 import type { Hello } from '../../../src/net/handshake.js';
 import { type Member, revisionOf } from '../../../src/raft/configuration.js';
-import { Promises } from '../../../src/raft/lease.js';
+import { VoterLease } from '../../../src/raft/lease.js';
 import { Raft } from '../../../src/raft/raft.js';
 import { type Defect, eachLog, replace, replaceGetter, rules, together } from '../defect.js';
 import { VirtualLink } from '../link.js';
@@ -144,7 +144,7 @@ export const LIST_DEFECTS = {
     install: () =>
       replace(Raft.prototype, 'recover', (original) => {
         return function (this: Raft, now, configuration) {
-          const restore = replace(Promises.prototype, 'renew', NOTHING);
+          const restore = replace(VoterLease.prototype, 'renew', NOTHING);
           try {
             return original.call(this, now, configuration);
           } finally {

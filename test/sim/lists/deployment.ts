@@ -1,7 +1,7 @@
 /** A platform that runs identical processes: it starts, closes and replaces them, and publishes their addresses. */
 import { cpSync } from 'node:fs';
 import { limits } from '../../../src/base/limits.js';
-import type { Attempt } from '../../../src/cluster/app/attempt.js';
+import type { OpenAttempt } from '../../../src/cluster/app/open-attempt.js';
 import type { Failure } from '../../../src/cluster/protocol.js';
 import { splitAddress } from '../../../src/net/address.js';
 import type { PeerKind } from '../../../src/net/handshake.js';
@@ -177,7 +177,7 @@ export class Deployment {
   }
 
   /** Makes the next attempt of an `open()`. A repair gives the directory a new member id, so its files move to a new host. */
-  #retry(peer: Peer, attempt: Attempt): void {
+  #retry(peer: Peer, attempt: OpenAttempt): void {
     this.crash(peer);
     peer.isGone ||= attempt.lost !== undefined;
     const next = peer.isGone ? this.#create(this.specOf(peer)) : peer;
@@ -185,7 +185,7 @@ export class Deployment {
     this.#start(next, attempt);
   }
 
-  #start(peer: Peer, attempt?: Attempt): void {
+  #start(peer: Peer, attempt?: OpenAttempt): void {
     const world = this.#world;
     const { peerKind } = this.specOf(peer);
     if (peerKind !== 'replica') this.#addresses.set(peer, this.#newAddress(this.specOf(peer)));
@@ -198,7 +198,7 @@ export class Deployment {
         if (process.hasEnded || outcome === 'ended') return;
         world.trace(() => `${peer.id} is ${outcome}`);
         if (outcome === 'open') return peer.isNeighbour ? undefined : world.startCallers(peer, process);
-        this.#retry(peer, process.nextAttempt as Attempt);
+        this.#retry(peer, process.nextAttempt as OpenAttempt);
       })
       .catch((error) => world.failed(error));
   }
@@ -227,7 +227,7 @@ export class Deployment {
     if (!peer.isAlive) return;
     this.#world.trace(() => `${peer.id} ${isCrash ? 'crashes' : 'has closed'}`);
     if (!peer.isNeighbour) this.lineage.ends(peer, isCrash);
-    peer.end(peer.hasDirectory && peer.process?.run?.membership.hasRecord ? death : 'kill');
+    peer.end(peer.hasDirectory && peer.process?.run?.membership.hasCluster ? death : 'kill');
     peer.isGone = !peer.hasDirectory;
     for (const { id } of [...peers, ...neighbours])
       if (network.isUp(peer.id, id)) network.closeAfter(peer.id, id, noticedAfterMs());

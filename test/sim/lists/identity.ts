@@ -40,7 +40,7 @@ function respelledSuccessor(probeFails: boolean): Partial<Swarm> {
       delayNextProbe(follower, probeFails);
       const successor = deployment.add({ ...deployment.specOf(old), alias: 'alias.test:7000' });
       await script.wait(limits.linkHandshakeMs - 100);
-      check(successor.driver(0)?.ready === true, 'liveness', () => `${successor.id} has not caught up`);
+      check(successor.driver(0)?.isReady === true, 'liveness', () => `${successor.id} has not caught up`);
       check(!successor.process?.isOpen, 'ready means voting', () => `${successor.id} opens during a probe`);
       await script.opened([successor]);
       if (probeFails) check(!successor.votes(0), 'liveness', () => `${successor.id} waits for a retry`);

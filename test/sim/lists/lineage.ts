@@ -70,7 +70,7 @@ export class Lineage {
   /** The running processes of the cluster that counts. */
   get #current(): Peer[] {
     return this.#deployment.running.filter(({ process }) => {
-      return process?.run?.membership.hasRecord && !this.isOutdated(process);
+      return process?.run?.membership.hasCluster && !this.isOutdated(process);
     });
   }
 

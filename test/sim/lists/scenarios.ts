@@ -91,7 +91,7 @@ async function bootstrapAndDie(script: Script, delayMs: (to: Peer) => number): P
   deployment.onRare = () => {
     for (const other of others) script.stall(bootstrapper, [other], delayMs(other));
   };
-  await script.wait(ROLL_CALL_MS, () => bootstrapper.process?.run?.membership.hasRecord === true);
+  await script.wait(ROLL_CALL_MS, () => bootstrapper.process?.run?.membership.hasCluster === true);
   deployment.onRare = () => {};
   script.crash(bootstrapper);
   return others;
@@ -296,7 +296,9 @@ export const LIST_SCENARIOS = {
       // It must not catch up, because `open()` would then reject its list.
       const short = deployment.add({ slot: 1, slots: [1, 2] });
       script.allow(avoids(short));
-      await script.require(() => (short.process?.run?.membership.hasRecord ? undefined : 'it does not join'));
+      await script.require(() =>
+        short.process?.run?.membership.hasCluster ? undefined : 'it does not join',
+      );
       await writeAmong(script, [second, survivor]);
       deployment.isolate(survivor);
       script.crash(second);
@@ -324,7 +326,9 @@ export const LIST_SCENARIOS = {
       const voters = deployment.listed;
       const heirs = voters.map(() => deployment.add());
       script.allow((message) => heirs.every((heir) => avoids(heir)(message)));
-      await script.wait(ROLL_CALL_MS, () => heirs.every(({ process }) => process?.run?.membership.hasRecord));
+      await script.wait(ROLL_CALL_MS, () =>
+        heirs.every(({ process }) => process?.run?.membership.hasCluster),
+      );
       script.crash(...voters);
     },
   }),

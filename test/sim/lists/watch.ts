@@ -6,9 +6,9 @@ import type { Deployment } from './deployment.js';
 /** Shows the checkers when a process bootstraps, joins or recovers a cluster, and when it votes in a roll call or wins one. */
 export function watchLineage(world: World, deployment: Deployment, peer: Peer, run: Run): void {
   const { archive } = world;
-  const { network, worker } = run;
+  const { network, shards } = run;
   const [create, store] = [run.newBootstrap.bind(run), run.storeBootstrap.bind(run)];
-  const [recovered, rollCallShard] = [network.recovered.bind(network), worker.rollCallShard.bind(worker)];
+  const [recovered, rollCallShard] = [network.recovered.bind(network), shards.rollCallShard.bind(shards)];
   run.newBootstrap = (...args) => {
     const bootstrap = create(...args);
     if (archive !== undefined) world.checked(() => archive.bootstraps(peer, bootstrap));
@@ -26,7 +26,7 @@ export function watchLineage(world: World, deployment: Deployment, peer: Peer, r
     recovered(bootstrap, members);
   };
   const lineage = archive ?? deployment.lineage;
-  worker.rollCallShard = (shard) => {
+  shards.rollCallShard = (shard) => {
     const real = rollCallShard(shard);
     if (real === undefined || peer.isNeighbour) return real;
     return {

@@ -64,7 +64,7 @@ export class Borrower {
   borrow<T>(shard: ShardId, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const peer = this.#peer;
     return this.#inTurn(async () => {
-      const client = partialModeClientOf(peer.worker.mailbox.clients, shard);
+      const client = partialModeClientOf(peer.link.mailbox.clients, shard);
       this.#count(shard, 1);
       try {
         const checkAttempts = await attemptLimit(peer, shard);
@@ -112,7 +112,7 @@ export class Borrower {
 
   /** Adjusts the reference count that makes the worker keep a local copy of `shard`, unless the worker has stopped. */
   #count(shard: ShardId, change: 1 | -1): void {
-    if (!this.#peer.ended.aborted) this.#peer.worker.post({ type: 'borrow', shard, change });
+    if (!this.#peer.ended.aborted) this.#peer.link.post({ type: 'borrow', shard, change });
   }
 
   #inTurn<T>(work: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {

@@ -32,7 +32,7 @@ export class PartialModeEngine extends PeerEngine {
   }
 
   protected override get servedShards(): number[] {
-    const { lacks } = leaderReadsOf(this.peer.worker.mailbox.clients);
+    const { lacks } = leaderReadsOf(this.peer.link.mailbox.clients);
     return super.servedShards.filter((shard) => !lacks(shard));
   }
 
@@ -59,7 +59,7 @@ export class PartialModeEngine extends PeerEngine {
 
   protected override localData(): LocalData {
     const data = super.localData();
-    const { requestBytes } = leaderReadsOf(this.peer.worker.mailbox.clients);
+    const { requestBytes } = leaderReadsOf(this.peer.link.mailbox.clients);
     return {
       ...data,
       changesReader: () => new PartialModeReader(data.keyspaces, new LeaderPages(requestBytes)),
@@ -85,7 +85,7 @@ export class PartialModeEngine extends PeerEngine {
 /** For background work, whose errors no caller would see. Resolves to undefined after an error. A bug faults the store. */
 function pollVoteStates(peer: Peer): Promise<Awaited<ReturnType<Peer['voteStates']>> | undefined> {
   return peer.voteStates().catch((error) => {
-    if (isBug(error)) peer.worker.tell('fault', failureOf(error));
+    if (isBug(error)) peer.link.tell('fault', failureOf(error));
     return undefined;
   });
 }

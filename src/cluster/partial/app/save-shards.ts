@@ -9,7 +9,7 @@ import type { SaveCalls, SaveJob } from '../../partial-protocol.js';
 
 /** Has the worker thread write a point-in-time save with one file per shard. See `Borrower.saveShards`. */
 export async function saveShards(
-  peer: Pick<Peer, 'ended'> & { readonly worker: Pick<Peer['worker'], 'post'> },
+  peer: Pick<Peer, 'ended'> & { readonly link: Pick<Peer['link'], 'post'> },
   job: SaveJob,
   { signal, onProgress }: Watched,
 ): Promise<void> {
@@ -26,7 +26,7 @@ export async function saveShards(
   const link = ThreadLink.over<SaveCalls['application'], SaveCalls['worker']>(here, { progress });
   try {
     peer.ended.throwIfAborted();
-    peer.worker.post({ type: 'save', shard: 0, port: there }, [there]);
+    peer.link.post({ type: 'save', shard: 0, port: there }, [there]);
     link.call('save', job).then(resolve, reject);
     // A faulted worker does not reply on the port.
     await untilAborted(untilAborted(promise, peer.ended), signal);

@@ -29,11 +29,11 @@ export interface ShardEventsDeps extends Channel {
   readonly self: MemberId;
   /** The id of the shard's keyspace. */
   readonly keyspace: number;
-  readonly driver: Pick<ShardDriver, 'raft' | 'ready' | 'leads' | 'applying' | 'applied'>;
+  readonly driver: Pick<ShardDriver, 'raft' | 'isReady' | 'leads' | 'applying' | 'applied'>;
   readonly clock: Clock;
   readonly wakeUps: WakeUps;
   /** Runs a callback. An exception faults the store. */
-  readonly guard: (work: () => void) => void;
+  readonly guardAndMaintain: (work: () => void) => void;
 }
 
 /**
@@ -53,11 +53,11 @@ export class ShardEvents {
   #isClosed = false;
 
   constructor(deps: ShardEventsDeps) {
-    const { keyspace, shard, shards, clock, wakeUps, guard } = deps;
+    const { keyspace, shard, shards, clock, wakeUps, guardAndMaintain } = deps;
     this.#deps = deps;
     // If the wake-up socket fails, frames are only sent later, by `maintain`.
     this.#native = wakeUps.register((socket) => native.forwardingOpen(keyspace, shard, shards, socket), {
-      ready: () => guard(() => this.update()),
+      ready: () => guardAndMaintain(() => this.update()),
       failed: () => {},
     });
     this.#nonHost = new NonHostEvents(deps, this.#native, clock);
@@ -129,17 +129,17 @@ export class ShardEvents {
   /** Sends pending subscriptions and events. Must also be called when the leader or the connection to it changes. */
   update(reportsProgress = false): void {
     if (this.#isClosed) return;
-    const { self, driver, clock, guard } = this.#deps;
+    const { self, driver, clock, guardAndMaintain } = this.#deps;
     this.#chooseSource();
     if (!this.#hasShard) this.#outlets.endAll();
     const { leader, term } = driver.raft.status();
-    const source = this.#isHost || driver.ready || leader === self ? 0 : leader;
+    const source = this.#isHost || driver.isReady || leader === self ? 0 : leader;
     const isCurrent = driver.raft.termAt(driver.applied) === term;
     const waits = [this.#nonHost.follow(source), this.#outlets.send(reportsProgress, isCurrent)];
     if (!waits.includes(true)) return;
     this.#cancelRetry ??= clock.after(RETRY_MS, () => {
       this.#cancelRetry = undefined;
-      guard(() => this.update());
+      guardAndMaintain(() => this.update());
     });
   }
 
@@ -150,7 +150,7 @@ export class ShardEvents {
   }
 
   get #hasShard(): boolean {
-    return this.#deps.driver.ready || this.#deps.driver.leads;
+    return this.#deps.driver.isReady || this.#deps.driver.leads;
   }
 
   /**
@@ -159,9 +159,9 @@ export class ShardEvents {
    */
   #chooseSource(): void {
     const { driver } = this.#deps;
-    if (driver.ready === this.#isHost) return;
+    if (driver.isReady === this.#isHost) return;
     if (driver.applying) return;
-    if (driver.ready) {
+    if (driver.isReady) {
       // Close the stream first: the leader is always ahead, so the local log might never catch up with its events.
       this.#nonHost.close();
       this.#isHost = this.#native.becomeHost();

@@ -21,7 +21,7 @@ export interface LeaderReadsDeps {
   readonly hasRoom: (to: MemberId) => boolean;
   readonly send: (to: MemberId, outcomes: SentOutcomes) => void;
   /** Runs a callback, and then handles the output of Raft. An exception faults the store. */
-  readonly guard: (work: () => void) => void;
+  readonly guardAndMaintain: (work: () => void) => void;
 }
 
 /** Consecutive reads of one process that are not executed yet. */
@@ -191,7 +191,7 @@ export class LeaderReads {
   }
 
   #execute(): void {
-    const { clock, hasRoom, guard } = this.#deps;
+    const { clock, hasRoom, guardAndMaintain } = this.#deps;
     const untilMs = clock.now() + TURN_MS;
     // `#executed` moves a process to the end of the map, so this loop serves the processes round-robin.
     for (const [from, [reads]] of this.#confirmed) {
@@ -201,18 +201,18 @@ export class LeaderReads {
       this.#isDeferred = true;
       clock.defer(() => {
         this.#isDeferred = false;
-        guard(() => this.#execute());
+        guardAndMaintain(() => this.#execute());
       });
     }
   }
 
   #start(reads: Waiting): void {
-    const { machine, guard } = this.#deps;
+    const { machine, guardAndMaintain } = this.#deps;
     let executing: Deferred | undefined;
     const outcomes = machine.read(reads.requests, reads.firstId, () => {
       this.#executing = undefined;
       executing?.resolve();
-      guard(() => {
+      guardAndMaintain(() => {
         this.#executed(reads, machine.collectRead());
         this.#execute();
       });

@@ -33,7 +33,7 @@ export interface LeaderSaveDeps {
   readonly snapshots: Pick<PartialModeSnapshots, 'isCompacting' | 'postponedUntilMs'>;
   readonly clock: Clock;
   /** Runs a callback. An exception faults the store. */
-  readonly guard: (work: () => void) => void;
+  readonly guardAndMaintain: (work: () => void) => void;
 }
 
 /**
@@ -119,7 +119,7 @@ export class LeaderSave {
    * this call. That requires a ReadIndex check, because a partitioned leader does not know that it has been replaced.
    */
   async resume(): Promise<SaveReply> {
-    const { driver, clock, guard } = this.#deps;
+    const { driver, clock, guardAndMaintain } = this.#deps;
     const refusal = this.#refusal();
     this.#endPause();
     if (refusal !== undefined) return refusal;
@@ -128,7 +128,7 @@ export class LeaderSave {
     const id = (clock.random32() + 1) * 2 ** 16 - 1;
     const { promise: isConfirmed, resolve } = deferred<boolean>();
     this.#barrier = { id, resolve };
-    guard(() => {
+    guardAndMaintain(() => {
       driver.raft.readIndex(clock.now(), id);
       driver.flush();
     });
@@ -189,7 +189,7 @@ export class LeaderSave {
     if (this.#cancelPauseTimer === undefined) return;
     this.#cancelPauseTimer();
     this.#cancelPauseTimer = undefined;
-    this.#deps.guard(() => this.#deps.driver.releaseApply());
+    this.#deps.guardAndMaintain(() => this.#deps.driver.releaseApply());
   }
 
   /**

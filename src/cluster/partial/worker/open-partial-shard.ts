@@ -45,7 +45,7 @@ class FirstShard extends PartialModeShard {
 
   override reported(): void {
     // Wake the leader of shard 0, which may be waiting for this report to start the next move.
-    if (this.#deps.driver.leads) this.#deps.alarm.changed();
+    if (this.#deps.driver.leads) this.#deps.alarm.maintainSoon();
     this.maintained();
   }
 

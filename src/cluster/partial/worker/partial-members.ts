@@ -77,7 +77,7 @@ export class PartialModeMembers extends MemberChanges {
   protected override decide(current: Configuration): boolean {
     if (super.decide(current)) return true;
     const next = this.moves.next(current, this.#isAvailable(current));
-    return next !== undefined && this.begin(current, { ...next, revision: revisionOf(current) + 1 });
+    return next !== undefined && this.appendIfSafe(current, { ...next, revision: revisionOf(current) + 1 });
   }
 
   /**
@@ -87,9 +87,9 @@ export class PartialModeMembers extends MemberChanges {
   protected override adopt(current: Configuration, decided: Configuration): void {
     const { shard } = this.#deps;
     const { copies: _, placement: __, recoveries: ___, ...shared } = decided;
-    const view = { hasData: this.hasData, isRunning: this.#isRunning };
+    const view = { isReadyToVote: this.isReadyToVote, isRunning: this.#isRunning };
     const next = { ...shared, members: nextOfRow(current, decided, shard, view) };
-    if (!hasReached(current, next)) this.begin(current, next);
+    if (!hasReached(current, next)) this.appendIfSafe(current, next);
   }
 
   protected override stays(this: void, member: Member): boolean {

@@ -62,7 +62,7 @@ export class PartialModeReports extends Reports {
    */
   protected override sent(shards: readonly ShardReport[]): void {
     super.sent(shards);
-    if (this.deps.known.committed !== undefined) this.deps.run.worker.reported(shards);
+    if (this.deps.known.committed !== undefined) this.deps.run.shards.reported(shards);
   }
 
   /** Emits `cutOff` when another process starts or stops reaching more members than this process does. */

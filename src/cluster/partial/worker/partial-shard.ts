@@ -64,7 +64,7 @@ export interface PartialModeShardDeps extends HooksDeps {
   readonly reports: LeaderReports;
   readonly machine: PartialModeMachine;
   readonly platform: PartialModePlatform;
-  readonly guard: (work: () => void) => void;
+  readonly guardAndMaintain: (work: () => void) => void;
 }
 
 /**
@@ -125,7 +125,7 @@ export class PartialModeShard extends ShardHooks {
       clock,
       hasRoom: (to) => this.#outbox.hasRoom(to),
       send: (to, outcomes) => this.#sendOutcomes(to, outcomes),
-      guard: (work) => this.#guard(work),
+      guardAndMaintain: (work) => this.#guardAndMaintain(work),
     });
     this.saves = new SaveRequests({ ...deps, unsaved: this.#unsaved });
     this.#divideLimit();
@@ -208,7 +208,7 @@ export class PartialModeShard extends ShardHooks {
    * new generation may also overwrite applied entries. After the jump, indexes no longer show whether the recovered
    * data includes the last entry that was backed up.
    */
-  override beginsAnew(earlier: Term, later: Term): boolean {
+  override isNewGeneration(earlier: Term, later: Term): boolean {
     return generationOf(later) > generationOf(earlier);
   }
 
@@ -216,7 +216,7 @@ export class PartialModeShard extends ShardHooks {
     return { isDropped: this.#hosting.isDropped };
   }
 
-  override application(message: ToShard): void {
+  override onCallerMessage(message: ToShard): void {
     if (message.type === 'reads') this.#read(message.count, message.requests);
     else if (message.type === 'save') serveSave(this.#shards, message.port);
     else if (message.type === 'borrow') {
@@ -360,13 +360,13 @@ export class PartialModeShard extends ShardHooks {
     const { members } = driver.raft;
     const hosting = this.#hosting;
     const isLacked = hosting.isWanted === false && !hosting.mayVote;
-    if (hosting.mayVote || driver.ready) {
+    if (hosting.mayVote || driver.isReady) {
       const voters = electorateOf(members.configuration);
       const named = [...members.configuration.members, ...(network.members?.members ?? [])];
       const copies = voters.flatMap((voter) => named.find(({ id }) => id === voter)?.name ?? []);
       const memory = this.#deps.machine.memory() ?? undefined;
       return {
-        isHosted: driver.ready,
+        isHosted: driver.isReady,
         copies: [...new Set(copies)],
         connectedVoters: this.#connectedOf(voters),
         usedBytes: memory?.usedBytes,
@@ -459,7 +459,7 @@ export class PartialModeShard extends ShardHooks {
 
   get isNonHost(): boolean {
     const { shard, driver } = this.#deps;
-    return shard !== 0 && !driver.ready && !driver.leads;
+    return shard !== 0 && !driver.isReady && !driver.leads;
   }
 
   override get seesRequests(): boolean {
@@ -476,7 +476,7 @@ export class PartialModeShard extends ShardHooks {
    */
   override get isIsolated(): boolean {
     const { shard, driver, network, reports } = this.#deps;
-    if (driver.ready || driver.raft.mayVote || network.members === undefined) return driver.raft.isolated;
+    if (driver.isReady || driver.raft.mayVote || network.members === undefined) return driver.raft.isolated;
     if (network.isUp(driver.raft.status().leader)) return false;
     // While a shard moves between members, the placement table names the target, while the source still votes and can
     // help elect the next leader. The last report names the source, but is stale if the move has finished since. So a
@@ -521,7 +521,7 @@ export class PartialModeShard extends ShardHooks {
     if (leader !== self)
       return network.hasCapacity(leader, 'bulk') && network.send(leader, 'bulk', encodeReads(shard, reads));
     // Defer a read sent to this process itself, or its outcomes could arrive before the caller has marked it as sent.
-    this.#deps.clock.defer(() => this.#guard(() => this.#leaderReads.add(self, reads)));
+    this.#deps.clock.defer(() => this.#guardAndMaintain(() => this.#leaderReads.add(self, reads)));
     return true;
   }
 
@@ -536,8 +536,8 @@ export class PartialModeShard extends ShardHooks {
       this.#retryAtMs = Math.min(this.#retryAtMs, this.#deps.clock.now() + RETRY_MS);
   }
 
-  #guard(work: () => void): void {
-    this.#deps.guard(() => {
+  #guardAndMaintain(work: () => void): void {
+    this.#deps.guardAndMaintain(() => {
       work();
       this.#deps.driver.flush();
     });

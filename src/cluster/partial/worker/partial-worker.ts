@@ -1,4 +1,4 @@
-/** The shard worker's components under partial replication. See `Layout` in `cluster/worker/layout.ts`. */
+/** The shard worker's components under partial replication. See `ReplicationMode` in `cluster/worker/replication-mode.ts`. */
 import type { BootstrapRecord } from '../../../disk/identity.js';
 import type { WorkerSettings } from '../../../options/open.js';
 import type { Configuration } from '../../../raft/configuration.js';

@@ -45,7 +45,7 @@ interface Survivor {
   readonly network: Network & {
     readonly service: { askProcess(to: MemberId, request: MemberRequest): Promise<MemberReply> };
   };
-  readonly worker: {
+  readonly shards: {
     readonly backups: Backups;
     driver(shard: number): ShardDriver | undefined;
     rollCallShard(shard: number): RollCallShard | undefined;
@@ -72,23 +72,23 @@ export function recoverableMembership(
   return { membership, recover: handle };
 }
 
-function storeContinued({ identity, worker }: Survivor, bootstrap: BootstrapRecord): void {
+function storeContinued({ identity, shards }: Survivor, bootstrap: BootstrapRecord): void {
   identity?.rebootstrap(bootstrap, identity.members);
   // Enter the new term now, so that a leader steps down immediately. A shard that is not open yet enters the term on
   // its first tick.
-  worker.rollCallShard(0)?.vote(startOf(bootstrap.recovery?.generation ?? 0).term);
+  shards.rollCallShard(0)?.vote(startOf(bootstrap.recovery?.generation ?? 0).term);
 }
 
-function generationsOf({ setup, worker }: Survivor): number[] | undefined {
-  const opened = worker.status().toSorted((a, b) => a.shard - b.shard);
+function generationsOf({ setup, shards }: Survivor): number[] | undefined {
+  const opened = shards.status().toSorted((a, b) => a.shard - b.shard);
   // Until a shard can vote, messages that have arrived early can still raise its term.
-  if (opened.length < setup.settings.shards || worker.rollCallShard(0) === undefined) return undefined;
+  if (opened.length < setup.settings.shards || shards.rollCallShard(0) === undefined) return undefined;
   return opened.map(({ term }) => generationOf(term));
 }
 
 /** Starts the recovery of shard 0 if it needs one. Otherwise only plans the recoveries of the other shards. */
 async function recover(survivor: Survivor, request: RecoverRequest): Promise<MemberReply> {
-  const { self, membership, network, worker } = survivor;
+  const { self, membership, network, shards } = survivor;
   const { emptyShards = [], survivors } = request;
   const { bootstrap } = membership;
   if (bootstrap === undefined)
@@ -96,7 +96,7 @@ async function recover(survivor: Survivor, request: RecoverRequest): Promise<Mem
   const begun = bootstrap.recovery;
   const decided = network.members;
   // While `open()` is pending, the committed membership may be unknown, so fall back to the latest one in the log.
-  const newest = decided ?? worker.driver(0)?.raft.members.configuration;
+  const newest = decided ?? shards.driver(0)?.raft.members.configuration;
   if (newest === undefined) return waiting(`${self.name} has not opened its shards yet`);
   const surveys = await surveyAll(survivor, newest);
   if (typeof surveys === 'string') return waiting(surveys);
@@ -109,7 +109,7 @@ async function recover(survivor: Survivor, request: RecoverRequest): Promise<Mem
   if (late !== undefined)
     return waiting(`shard 0 is recovered, but ${late} has not connected to all others again`);
   const isAllowed = (plan: readonly PlannedRecovery[]) =>
-    request.ignoreArchive || worker.backups.allowsRecovery(continuedEnds(plan, surveys));
+    request.ignoreArchive || shards.backups.allowsRecovery(continuedEnds(plan, surveys));
   const first = planFirstShard(newest, surveys, begun);
   if (first === undefined) {
     if (decided === undefined || revisionOf(decided) < startOf(begun?.generation ?? 0).term)
@@ -150,8 +150,8 @@ async function surveyAll(survivor: Survivor, members: Configuration): Promise<Su
   return gapOf(members, complete, survivor.self.name) ?? complete;
 }
 
-function surveyOf({ self, setup, platform, membership, network, worker }: Survivor): Survey {
-  const shards = worker.status().flatMap(({ shard, term, logEnd }) => {
+function surveyOf({ self, setup, platform, membership, network, shards }: Survivor): Survey {
+  const surveyed = shards.status().flatMap(({ shard, term, logEnd }) => {
     if (logEnd === undefined) return [];
     const stalenessMs = stalenessOf(setup.freshness[shard] ?? 0, platform.clock.now());
     return { ...logEnd, shard, term, stalenessMs: stalenessMs && Math.ceil(stalenessMs) };
@@ -159,5 +159,11 @@ function surveyOf({ self, setup, platform, membership, network, worker }: Surviv
   const connected = [...network.connected.values()]
     .filter(({ id, peerKind }) => peerKind !== 'replica' && membership.sharesCluster(id))
     .map(({ id }) => id);
-  return { id: self.id, name: self.name, mayVote: setup.settings.peerKind === 'member', connected, shards };
+  return {
+    id: self.id,
+    name: self.name,
+    mayVote: setup.settings.peerKind === 'member',
+    connected,
+    shards: surveyed,
+  };
 }

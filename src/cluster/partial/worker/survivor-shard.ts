@@ -19,7 +19,7 @@ import type { Network } from '../../transport.js';
 
 /** Dependencies of a {@link SurvivorShard}. */
 export interface SurvivorShardDeps
-  extends Pick<SnapshotsDeps, 'shard' | 'machine' | 'log' | 'store' | 'clock' | 'guard'> {
+  extends Pick<SnapshotsDeps, 'shard' | 'machine' | 'log' | 'store' | 'clock' | 'guardAndMaintain'> {
   /** This process. It becomes the only voter if its copy is chosen to restart the shard after quorum loss. */
   readonly member: Member;
   readonly driver: ShardDriver;
@@ -86,7 +86,7 @@ export class SurvivorShard {
     start: EntryId,
     { signal, onProgress }: Required<Watched>,
   ): Promise<void> {
-    const { driver, machine, log, store, clock, guard } = this.#deps;
+    const { driver, machine, log, store, clock, guardAndMaintain } = this.#deps;
     const { raft } = driver;
     if (raft.installSnapshot(clock.now(), start) === 'refused') return;
     if (isEmpty) {
@@ -102,11 +102,11 @@ export class SurvivorShard {
         await store.save(machine.id, () => ({ entryId: start, state }), signal, onProgress);
       await log.setBase(start);
     } catch (error) {
-      guard(() => raft.snapshotAbandoned(clock.now()));
+      guardAndMaintain(() => raft.snapshotAbandoned(clock.now()));
       throw error;
     }
     if (signal.aborted) return;
-    guard(() => {
+    guardAndMaintain(() => {
       machine.restore(start, state);
       driver.snapshotLoaded(start, state);
       log.compact(start.index);
@@ -130,7 +130,7 @@ export class SurvivorShard {
 }
 
 /** Describes this process's copy of the shard, so that a recovery from quorum loss can pick the best copy. */
-export function logEndOf({ raft, ready }: ShardDriver): LogEnd {
+export function logEndOf({ raft, isReady }: ShardDriver): LogEnd {
   const { lastIndex: index } = raft.status();
   const { configuration } = raft.members;
   const { isDropped, isWanted, needsLog, mayVote } = hostingOf(raft);
@@ -139,7 +139,7 @@ export function logEndOf({ raft, ready }: ShardDriver): LogEnd {
   const last = { index, term: raft.termAt(index) ?? 0 };
   return {
     hasCopy,
-    isComplete: mayVote || ready,
+    isComplete: mayVote || isReady,
     isInContact: raft.isInContact,
     last,
     voters: votersOf(configuration),

@@ -88,7 +88,7 @@ export interface LeaveLimits {
  * one. Having the data is not enough: a rollout stops the next peer as soon as this process is ready, and the remaining
  * voters must then form a connected majority.
  */
-export async function joined(deps: LifeCycleDeps): Promise<void> {
+export async function waitUntilJoined(deps: LifeCycleDeps): Promise<void> {
   for (;;) {
     const shards = await deps.status();
     const voteStates = new Set((deps.rules ?? ALL_SHARDS).voteStates(shards));

@@ -19,7 +19,7 @@ import { diskStallOf } from '../../status/disk-stall.js';
 import type { Work } from '../../status/progress.js';
 import { Backups } from '../backup/backups.js';
 import { decodeDigestReport } from '../comparison.js';
-import { damageOf, hurryReplacements } from '../damage/replacement.js';
+import { damageOf, pendingReplacements } from '../damage/replacement.js';
 import { isDamage } from '../damage/rescue.js';
 import { failureOf } from '../failure.js';
 import { transfereeOf } from '../followers.js';
@@ -59,7 +59,7 @@ import { replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.js
  * suspended.
  */
 const SUSPENDED_MS = 500;
-/** How often {@link ShardWorker.drain} checks whether it is done. */
+/** How often {@link ShardSet.drain} checks whether it is done. */
 const DRAIN_POLL_MS = 5;
 
 /** The messages that a healthy shard receives constantly. They do not trigger a maintenance pass. */
@@ -71,7 +71,7 @@ const ROUTINE: ReadonlySet<Message['type']> = new Set([
   'readIndexReply',
 ]);
 
-/** The state that a stopped `ShardWorker` passes to its replacement when the directory lock is acquired or released. */
+/** The state that a stopped `ShardSet` passes to its replacement when the directory lock is acquired or released. */
 export interface Suspended {
   /** The in-memory state and pending calls of each shard, indexed by shard. */
   readonly kept: readonly KeptShard[];
@@ -80,7 +80,7 @@ export interface Suspended {
 }
 
 /** All shards of a process. */
-export class ShardWorker {
+export class ShardSet {
   /**
    * Why this replica could not start running from its data directory after acquiring the directory lock. Cleared when a
    * peer connects.
@@ -105,7 +105,7 @@ export class ShardWorker {
   #stopping = false;
   #faulted = false;
   /** Why the keys may match no log index since the fault. */
-  #doubt: string | undefined;
+  #whyKeysUntrusted: string | undefined;
   readonly #diskWaits: DiskWaits;
   /** `Clock.now` minus `Clock.awake`, as of the last tick. An increase means that the system was suspended. */
   #clockGapMs: number;
@@ -127,7 +127,7 @@ export class ShardWorker {
     this.#reports = new LeaderReports(platform.clock);
     const { snapshotLogBytes, dir } = setup.settings;
     this.#budget = new LogBudget(snapshotLogBytes, setup.shards.length, dir !== undefined);
-    this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
+    this.alarm = new Alarm(platform.clock, (maintains) => this.#guard(() => this.#tick(maintains)));
     this.logDriver = new LogDriver({
       logs: platform.logs(setup.shards[0]?.keyspace),
       clock: platform.clock,
@@ -145,7 +145,7 @@ export class ShardWorker {
       network,
       emit: (event) => post({ type: 'event', event }),
       fault: (failure) => this.fault(failure),
-      guard: (work) => this.#try(work),
+      guard: (work) => this.#guard(work),
     });
     this.#clockGapMs = this.#clockGap().most;
   }
@@ -220,10 +220,10 @@ export class ShardWorker {
         backups: this.backups,
         onStep: (sample) => this.#opening.set(parts.shard, sample),
         fault: (failure) => this.fault(failure),
-        guard: (work) => this.#guard(work),
+        guardAndMaintain: (work) => this.#guardAndMaintain(work),
         guardEntry: (work) => {
-          this.alarm.served();
-          this.#try(work);
+          this.alarm.maintainAfterTraffic();
+          this.#guard(work);
         },
       });
     } catch (error) {
@@ -238,28 +238,28 @@ export class ShardWorker {
    * Handles a message from a calling thread, or queues it until the shards are open. It must not be dropped: both
    * threads match reads to replies by counting, so every later reply would reach the wrong caller.
    */
-  application(message: ToShard): void {
+  onCallerMessage(message: ToShard): void {
     if (this.#earlyMessages !== undefined) {
-      this.#earlyMessages.push(() => this.application(message));
+      this.#earlyMessages.push(() => this.onCallerMessage(message));
       return;
     }
     const driver = this.driver(message.shard);
     if (driver === undefined) return;
-    if (message.type !== 'barrier') this.alarm.changed();
-    this.#try(() => {
+    if (message.type !== 'barrier') this.alarm.maintainSoon();
+    this.#guard(() => {
       // Send before cancelling: a blocking pop with a 1 ms timeout must still get an element that is already there.
       if (message.type === 'withdraw')
         this.logDriver.afterRequests(() => driver.withdraw(message.caller, message.ids));
       else if (message.type === 'barrier') driver.barrier();
       else if (message.type === 'compact') this.#shards.get(message.shard)?.snapshots?.request();
-      else driver.hooks.application(message);
+      else driver.hooks.onCallerMessage(message);
     });
   }
 
   /** Handles a Raft message. */
   message(shard: ShardId, message: Message): void {
-    if (!ROUTINE.has(message.type)) this.alarm.changed();
-    this.#try(() => this.driver(shard)?.message(message));
+    if (!ROUTINE.has(message.type)) this.alarm.maintainSoon();
+    this.#guard(() => this.driver(shard)?.message(message));
   }
 
   /**
@@ -277,12 +277,12 @@ export class ShardWorker {
       this.#earlyMessages.push(() => this.frame(from, kind, shard, own));
       return;
     }
-    this.#guard(() => {
+    this.#guardAndMaintain(() => {
       const opened = this.#shards.get(shard) ?? unknownShard(shard);
       if (opened.driver.hooks.frame(from, kind, body)) return;
       if (kind === FrameKind.proposeReply) opened.driver.refused(from);
       else if (kind === FrameKind.propose) opened.driver.proposal(from, body);
-      else if (kind === FrameKind.digest) opened.driver.compared(from, decodeDigestReport(body));
+      else if (kind === FrameKind.digest) opened.driver.onDigestReport(from, decodeDigestReport(body));
       else opened.snapshots.frame(from, kind, body);
     });
   }
@@ -290,7 +290,7 @@ export class ShardWorker {
   /** The connections to a peer are established. */
   up(peer: MemberId): void {
     this.promotionFailure = undefined;
-    this.#guard(() => {
+    this.#guardAndMaintain(() => {
       for (const { driver } of this.#shards.values()) {
         driver.peerUp(peer);
         driver.hooks.peerUp(peer);
@@ -300,7 +300,7 @@ export class ShardWorker {
 
   /** The connections to a peer are closed. */
   down(peer: MemberId): void {
-    this.#guard(() => {
+    this.#guardAndMaintain(() => {
       for (const { driver, snapshots } of this.#shards.values()) {
         snapshots.peerDown(peer);
         driver.peerDown(peer);
@@ -315,7 +315,7 @@ export class ShardWorker {
    */
   transfer(shard: ShardId, to: MemberId | undefined, reason?: string): boolean {
     let hasBegun = false;
-    this.#guard(() => {
+    this.#guardAndMaintain(() => {
       const driver = this.driver(shard);
       const target = to ?? (driver && this.#transfereeOf(driver));
       hasBegun = target !== undefined && driver?.transfer(target, reason) === true;
@@ -337,7 +337,7 @@ export class ShardWorker {
   #change(request: MemberRequest): MemberReply {
     const first = this.#shards.get(0);
     if (first === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
-    this.alarm.changed();
+    this.alarm.maintainSoon();
     if (request.action === 'transfer') {
       const to = first.driver.raft.members.configuration.members.find(({ name }) => name === request.name);
       if (to !== undefined && first.driver.transfer(to.id)) return { done: true };
@@ -351,7 +351,7 @@ export class ShardWorker {
   /** Makes this process the sole voter of all shards. It must already be disconnected from the old cluster. */
   recover(configuration: Configuration): void {
     this.#reports.clear();
-    this.#guard(() => {
+    this.#guardAndMaintain(() => {
       for (const { members } of this.#shards.values()) members.recover(configuration);
     });
   }
@@ -372,8 +372,8 @@ export class ShardWorker {
       voterAddresses: driver.raft.members.configuration.members.flatMap(({ id, address }) =>
         id === 0 ? [] : address,
       ),
-      vote: (term) => this.#guard(() => driver.endGenerations(term)),
-      win: () => this.#guard(() => members.winRollCall()),
+      vote: (term) => this.#guardAndMaintain(() => driver.endGenerations(term)),
+      win: () => this.#guardAndMaintain(() => members.winRollCall()),
     };
   }
 
@@ -398,7 +398,7 @@ export class ShardWorker {
     return statuses.flatMap((status) => {
       const { shard, applied } = status;
       const commit = Math.max(status.commit, this.#leaderReport(status)?.commit ?? 0);
-      return this.#shards.get(shard)?.driver.ready && applied < commit ? { shard, applied, commit } : [];
+      return this.#shards.get(shard)?.driver.isReady && applied < commit ? { shard, applied, commit } : [];
     });
   }
 
@@ -465,7 +465,7 @@ export class ShardWorker {
     const isBusy = ({ driver }: OpenedShard) =>
       driver.hasPending || driver.hooks.hasPending || this.#transfereeOf(driver) !== undefined;
     const busy = () => !over() && [...this.#shards.values()].some(isBusy);
-    this.#try(() => this.logDriver.takeRequests());
+    this.#guard(() => this.logDriver.takeRequests());
     this.backups.beginClose();
     this.endReadLeases();
     while (busy()) {
@@ -477,17 +477,17 @@ export class ShardWorker {
   /** See `WorkerCalls.replaceDamage`. */
   replaceDamage(isFirst: boolean): Work[] {
     if (this.#faulted) return [];
-    return hurryReplacements([...this.#shards.values()], {
+    return pendingReplacements([...this.#shards.values()], {
       isFirst,
       isDiskHung: this.#diskWaits.own === 'hung',
       isAlone: this.#network.members?.members.length === 1,
-      wake: () => this.alarm.changed(),
+      wake: () => this.alarm.maintainSoon(),
     });
   }
 
   /** After a fault: frees the keys for the snapshots of a rescue, or throws if they cannot be trusted (rule S11). */
   prepareRescue(): void {
-    if (this.#doubt !== undefined) throw new HoldfastError('FAULTED', this.#doubt);
+    if (this.#whyKeysUntrusted !== undefined) throw new HoldfastError('FAULTED', this.#whyKeysUntrusted);
     for (const { snapshots } of this.#shards.values()) void snapshots.close();
   }
 
@@ -534,7 +534,7 @@ export class ShardWorker {
   #transferLeadership(driver: ShardDriver): void {
     const transferee = this.#transfereeOf(driver);
     if (transferee !== undefined)
-      this.#try(() => driver.transfer(transferee, 'it is closing or handing over'));
+      this.#guard(() => driver.transfer(transferee, 'it is closing or handing over'));
   }
 
   /**
@@ -549,7 +549,7 @@ export class ShardWorker {
     while (!this.#faulted && shards.some(({ snapshots }) => snapshots.isReceiving))
       await delay(this.#platform.clock, DRAIN_POLL_MS);
     await Promise.all(shards.map(({ driver }) => driver.holdApply()));
-    this.#try(() => this.logDriver.handOver());
+    this.#guard(() => this.logDriver.handOver());
     if (this.#faulted) return undefined;
     // This also ends a running `drain`, which would wait forever for calls that are moving to the next worker.
     this.#stopping = true;
@@ -572,7 +572,7 @@ export class ShardWorker {
    * worker stops.
    */
   endReadLeases(): void {
-    for (const { driver } of this.#shards.values()) this.#try(() => driver.endReadLeases());
+    for (const { driver } of this.#shards.values()) this.#guard(() => driver.endReadLeases());
   }
 
   /**
@@ -606,14 +606,15 @@ export class ShardWorker {
     if (this.#faulted) return;
     this.#faulted = true;
     this.#platform.debug?.(`stops all shards: ${failure.code}: ${failure.message}`);
-    if (!isDamage(failure)) this.#doubt = failure.message;
+    if (!isDamage(failure)) this.#whyKeysUntrusted = failure.message;
     else if ([...this.#shards.values()].some(({ snapshots }) => snapshots.isReceiving))
-      this.#doubt = 'this process was still loading a snapshot';
+      this.#whyKeysUntrusted = 'this process was still loading a snapshot';
     void this.backups.close();
     this.alarm.stop();
     this.logDriver.stop();
     // During a rescue, a local read that throws could end the process. The application's thread blocks them afterwards.
-    for (const { driver } of this.#shards.values()) driver[this.#doubt === undefined ? 'suspend' : 'stop']();
+    for (const { driver } of this.#shards.values())
+      driver[this.#whyKeysUntrusted === undefined ? 'suspend' : 'stop']();
     this.#onFault(failure);
     this.#post({ type: 'fault', failure });
   }
@@ -623,10 +624,11 @@ export class ShardWorker {
     const isFailedRead = message.type === 'barriers' && message.failure !== undefined;
     if (message.type !== 'abandoned' && !isFailedRead) return message;
     const { driver, members } = this.#shards.get(message.shard) ?? {};
-    const { joined } = this.#setup;
-    const hasNoPeers = joined !== undefined && (this.#network.members ?? joined.identity).members.length <= 1;
+    const { standbyOf } = this.#setup;
+    const hasNoPeers =
+      standbyOf !== undefined && (this.#network.members ?? standbyOf.identity).members.length <= 1;
     const { reason, remedy } = hasNoPeers
-      ? diagnoseSilentActive(joined.dir, this.promotionFailure)
+      ? diagnoseSilentActive(standbyOf.dir, this.promotionFailure)
       : { reason: undefined, remedy: members?.remedy() };
     const stall = driver && this.#diskWaits.describe(driver);
     const context = { where: driver?.hooks.describe(), reason, remedy, stall };
@@ -656,7 +658,7 @@ export class ShardWorker {
       if (maintains) for (const part of [upkeep, logHealth, snapshots, members, versions]) part.tick();
       if (maintains && driver.isSettling) this.alarm.resetBackoff();
       const { wakeAt } = driver;
-      if (maintains || now >= wakeAt) driver.tick(driver.leads && this.#diskWaits.blockQuorum(driver));
+      if (maintains || now >= wakeAt) driver.tick(driver.leads && this.#diskWaits.isQuorumBlocked(driver));
       else this.alarm.set(wakeAt);
     }
     if (maintains) this.#finishMaintenance(now);
@@ -698,12 +700,12 @@ export class ShardWorker {
   }
 
   /** Runs `work`, and schedules a maintenance pass. Any exception other than `PROTOCOL` faults the store. */
-  #guard(work: () => void): void {
-    this.alarm.changed();
-    this.#try(work);
+  #guardAndMaintain(work: () => void): void {
+    this.alarm.maintainSoon();
+    this.#guard(work);
   }
 
-  #try(work: () => void): void {
+  #guard(work: () => void): void {
     if (this.#faulted) return;
     try {
       work();

@@ -53,17 +53,17 @@ export function refuseIfWorking(
 export function recoverSurvivor(survivor: Run, request: LeaderlessRequest): MemberReply {
   if (request.action !== 'recover' || request.emptyShards?.length)
     throw new HoldfastError('NOT_ALLOWED', 'emptyShards needs the copies option');
-  const { setup, self, identity, membership, network, worker, platform } = survivor;
+  const { setup, self, identity, membership, network, shards, platform } = survivor;
   const { bootstrap } = membership;
   const previous = network.members;
-  const shards = worker.status();
+  const statuses = shards.status();
   if (setup.settings.peerKind === 'replica')
     throw new HoldfastError(
       'NOT_ALLOWED',
       `${self.name} is a replica and cannot lead. Recover a member instead`,
     );
-  refuseIfWorking(self.name, shards, (id) => id === self.id || network.isUp(id));
-  const isReady = shards.length === setup.settings.shards && shards.every(({ isReady }) => isReady);
+  refuseIfWorking(self.name, statuses, (id) => id === self.id || network.isUp(id));
+  const isReady = statuses.length === setup.settings.shards && statuses.every(({ isReady }) => isReady);
   if (bootstrap === undefined || previous === undefined || !isReady) {
     const step =
       identity === undefined
@@ -71,10 +71,10 @@ export function recoverSurvivor(survivor: Run, request: LeaderlessRequest): Memb
         : `Stop it, and run \`holdfast recover ${setup.settings.dir}\``;
     throw new HoldfastError('NOT_READY', `${self.name} has not caught up since its start. ${step}`);
   }
-  const ends = shards.map(({ shard, lastIndex: index }) => {
-    return { shard, last: { index, term: worker.driver(shard)?.raft.termAt(index) ?? 0 } };
+  const ends = statuses.map(({ shard, lastIndex: index }) => {
+    return { shard, last: { index, term: shards.driver(shard)?.raft.termAt(index) ?? 0 } };
   });
-  if (!request.ignoreArchive && !worker.backups.allowsRecovery(ends)) return READING_ARCHIVE;
+  if (!request.ignoreArchive && !shards.backups.allowsRecovery(ends)) return READING_ARCHIVE;
   const members = withOnlyVoter(previous.members, self);
   const recovered = recoveredBootstrap(bootstrap, members, newId(platform.clock));
   // Persist the new cluster id first. In the opposite order, a crash in between would restart this peer as the sole
@@ -83,6 +83,6 @@ export function recoverSurvivor(survivor: Run, request: LeaderlessRequest): Memb
   const configuration = { ...previous, members, revision: revisionOf(previous) + 1 };
   const stalenessMs = stalenessOf(Math.min(...setup.freshness), platform.clock.now());
   network.recovered(recovered, configuration);
-  worker.recover(configuration);
+  shards.recover(configuration);
   return { done: true, ...(stalenessMs !== undefined && { stalenessMs: Math.ceil(stalenessMs) }) };
 }

@@ -23,19 +23,19 @@ const DETOUR_AFTER_MS = 1_500;
 const RESIGNING_MS = 3_000;
 
 /** A shard to transfer, and the member that should lead it. */
-export interface Move {
+export interface LeaderTransfer {
   readonly shard: ShardId;
   readonly to: MemberId;
   readonly reason: string;
 }
 
 /** Picks the leadership transfers for this process. */
-export class Placement {
+export class LeaderBalancer {
   /**
    * Set when this process is about to close, which makes it report 0 connected members. Having handed over its shards,
    * it would otherwise look like the best target for the next transfer.
    */
-  isLeaving = false;
+  isClosing = false;
   readonly #connected: Network['connected'];
   /** When a better-connected member was first seen. Undefined while there is none. */
   #detourSinceMs: Milliseconds | undefined;
@@ -53,12 +53,12 @@ export class Placement {
 
   /** How many other members this process reaches. */
   get reach(): number {
-    return this.isLeaving ? 0 : this.#members.length;
+    return this.isClosing ? 0 : this.#members.length;
   }
 
   /** Whether this process is about to give up a shard that it leads. */
   isResigning(shard: ShardId): boolean {
-    return this.isLeaving || this.#movedAtMs.has(shard);
+    return this.isClosing || this.#movedAtMs.has(shard);
   }
 
   /**
@@ -68,8 +68,8 @@ export class Placement {
    * No election starts, but that follower cannot write. The third peer reaches more members, so it receives
    * the shards (rule G7).
    */
-  moves(self: MemberId, shards: readonly DriverStatus[], nowMs: Milliseconds): readonly Move[] {
-    if (this.isLeaving) return [];
+  moves(self: MemberId, shards: readonly DriverStatus[], nowMs: Milliseconds): readonly LeaderTransfer[] {
+    if (this.isClosing) return [];
     for (const [shard, atMs] of this.#movedAtMs)
       if (nowMs - atMs >= RESIGNING_MS) this.#movedAtMs.delete(shard);
     const moves = this.#pickMoves(self, shards, nowMs);
@@ -77,7 +77,11 @@ export class Placement {
     return moves;
   }
 
-  #pickMoves(self: MemberId, shards: readonly DriverStatus[], nowMs: Milliseconds): readonly Move[] {
+  #pickMoves(
+    self: MemberId,
+    shards: readonly DriverStatus[],
+    nowMs: Milliseconds,
+  ): readonly LeaderTransfer[] {
     const led = shards.filter(({ role, barrierUntil }) => role === 'leader' && nowMs >= barrierUntil);
     const { reach } = this;
     const better = this.#members
@@ -105,7 +109,7 @@ export class Placement {
     led: readonly DriverStatus[],
     shards: readonly DriverStatus[],
     nowMs: Milliseconds,
-  ): readonly Move[] {
+  ): readonly LeaderTransfer[] {
     if (nowMs - this.#balancedAtMs < BALANCE_EVERY_MS) return [];
     const leads = (peer: MemberId): number => shards.filter(({ leader }) => leader === peer).length;
     // With a difference of one, the transfer would only swap the two counts, and the shard would move back

@@ -2,15 +2,15 @@ import type { BootstrapRecord } from '../../disk/identity.js';
 import type { WorkerSettings } from '../../options/open.js';
 import type { Configuration } from '../../raft/configuration.js';
 import { Callers } from '../callers.js';
-import type { VoteRules } from '../members/life-cycle.js';
+import type { VoteRules } from '../members/join-and-leave.js';
 import { Membership } from '../members/membership.js';
 import { partialModeLayout } from '../partial/worker/partial-worker.js';
 import type { WorkerEvent } from '../protocol.js';
+import { recoverSurvivor } from './online-recovery.js';
 import type { Run } from './run.js';
-import { recoverSurvivor } from './survivor.js';
 
 /** The parts that differ between full and partial replication. */
-export interface Layout {
+export interface ReplicationMode {
   readonly Callers: typeof Callers;
   readonly voteRules?: VoteRules;
   /** Creates the component that bootstraps or joins a cluster, and the handler for requests to recover from quorum loss. */
@@ -21,7 +21,7 @@ export interface Layout {
   warningOf?(configuration: Configuration): WorkerEvent | undefined;
 }
 
-export function layoutOf(settings: WorkerSettings): Layout {
+export function replicationModeOf(settings: WorkerSettings): ReplicationMode {
   if (settings.copies !== undefined) return partialModeLayout(settings, settings.copies);
   return {
     Callers,

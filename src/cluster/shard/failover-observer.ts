@@ -5,7 +5,7 @@ import type { MemberId, Message, RaftStatus, Term } from '../../raft/types.js';
 import type { WorkerEvent } from '../protocol.js';
 
 /**
- * The driver calls {@link Observer.tick} in every maintenance pass. A longer gap means that the process was suspended.
+ * The driver calls {@link FailoverObserver.tick} in every maintenance pass. A longer gap means that the process was suspended.
  */
 const SUSPENDED_MS = 600;
 /** How many earlier resignations a peer remembers while it lags behind the leaders' reports. */
@@ -15,7 +15,7 @@ const RESIGNATIONS_KEPT = 4;
  * Turns a shard's Raft status changes into `role`, `leader` and `failover` events, and measures how long the shard was
  * unavailable. All times are on the lease clock.
  */
-export class Observer {
+export class FailoverObserver {
   readonly #shard: ShardId;
   readonly #emit: (event: WorkerEvent) => void;
   #role: RaftStatus['role'] = 'follower';

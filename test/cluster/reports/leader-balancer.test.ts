@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { DriverStatus } from '../../../src/cluster/protocol.js';
-import { type Move, Placement } from '../../../src/cluster/reports/placement.js';
+import { LeaderBalancer, type LeaderTransfer } from '../../../src/cluster/reports/leader-balancer.js';
 import { rowOf } from '../connected.js';
 
 /** The status of shards with these leaders, as member 1 reports it. */
@@ -29,8 +29,8 @@ const shardsOf = (...leaders: number[]): DriverStatus[] =>
     version: { current: 1, available: 1, blockedBy: [] },
   }));
 
-/** A `Placement` with its own table of connected processes. */
-class TestPlacement extends Placement {
+/** A `LeaderBalancer` with its own table of connected processes. */
+class TestPlacement extends LeaderBalancer {
   readonly #rows: Map<number, ReturnType<typeof rowOf>>;
 
   constructor(rows = new Map()) {
@@ -90,7 +90,7 @@ describe('placement', () => {
   it('distributes shards evenly, independent of the previous leaders', () => {
     const placement = settled();
     const leaders = [1, 1, 1, 1, 1, 1];
-    const moves: Move[] = [];
+    const moves: LeaderTransfer[] = [];
     for (let now = MINUTE; now < 2 * MINUTE; now += 500) {
       for (const move of placement.moves(1, shardsOf(...leaders), now)) {
         leaders[move.shard] = move.to;

@@ -10,7 +10,7 @@ import { canRepair } from '../damage/repair.js';
 import { KEYS_DROPPED } from '../protocol.js';
 
 /** One attempt to start a peer within a call of `open()`. */
-export interface Attempt {
+export interface OpenAttempt {
   /** What remains of `openTimeoutMs` after earlier attempts. */
   readonly timeoutMs: number;
   /** Why the data in the directory is unusable. If set, this attempt copies the data from other peers. */
@@ -42,10 +42,10 @@ export class OrphanedError extends Error {
  */
 export function nextAttempt(
   options: CheckedOptions,
-  failed: Attempt,
+  failed: OpenAttempt,
   error: unknown,
   hasLock: boolean,
-): Attempt | undefined {
+): OpenAttempt | undefined {
   const { dir, openTimeoutMs: timeoutMs } = options;
   const lastFailure = messageOf(error);
   if (codeOf(error) === KEYS_DROPPED) return { timeoutMs, keepsStaleKeys: true, lastFailure };
