@@ -250,7 +250,8 @@ export class Opening {
   async #warnIfUnlisted(): Promise<void> {
     const { self, peerKind, isDiscovered, listen } = this.#options;
     if (peerKind !== 'member' || listen === undefined) return;
-    const [{ unlisted } = { unlisted: undefined }] = await this.peer.voteStates();
+    const [firstShard] = await this.peer.voteStates();
+    const unlisted = firstShard?.unlisted;
     if (unlisted === undefined) return;
     if (unlisted.lacksVoter) {
       const remedy =

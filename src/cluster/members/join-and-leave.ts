@@ -251,8 +251,11 @@ async function othersInformed(
     deps.peers().some((peer) => peer.id === id && peer.isConnected && !peer.isReplica);
   const lags = ({ shard, role, matches = [] }: ShardVoteState) =>
     role === 'leader' && matches.some(([id, match]) => match < (commits.get(shard) ?? 0) && isWaitedFor(id));
-  for (let now = shards; now.some(lags) && deps.clock.now() < deadlineMs; now = await deps.status())
+  let latest = shards;
+  while (latest.some(lags) && deps.clock.now() < deadlineMs) {
     await delay(deps.clock, ASK_EVERY_MS);
+    latest = await deps.status();
+  }
 }
 
 /**

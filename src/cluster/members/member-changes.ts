@@ -130,7 +130,9 @@ export class MemberChanges {
    * first, so that a closing process is never made a voter.
    */
   protected decide(current: Configuration): boolean {
-    return this.#logDepartures(current) || this.start(current, this.#nextMembers(current))?.done === false;
+    if (this.#logDepartures(current)) return true;
+    const reply = this.start(current, this.#nextMembers(current));
+    return reply !== undefined && !reply.done;
   }
 
   /** Section 2.17: forces a new configuration after the majority is lost. All shards get the same one. */

@@ -244,7 +244,8 @@ export class Membership {
       return foreign(hello, `is a replica with the name of a member; ${replicaAdvice(hello.name)}`);
     // After a majority loss, voters without `dir` would presume a stopped voter dead, but one with a directory could
     // return and form a second majority.
-    if (hello.peerKind === 'member' && peerKind === 'member' && !hello.isDurable !== !isDurable)
+    const mayBothVote = hello.peerKind === 'member' && peerKind === 'member';
+    if (mayBothVote && Boolean(hello.isDurable) !== Boolean(isDurable))
       return foreign(hello, `has ${hello.isDurable ? 'dir' : 'no dir'}, unlike ${ownName}. ${SAME_STORAGE}`);
     const isBootstrapping = hello.clusterId === zeroId && this.#bootstrap === undefined;
     const bothBootstrap = isBootstrapping && canBootstrap(hello) && canBootstrap(this.run.traits);
@@ -305,7 +306,9 @@ export class Membership {
    */
   #hasOtherHistory({ clusterId, historyId, runId, waiting }: Hello): boolean {
     const own = this.#bootstrap?.historyId;
-    if (own === undefined || clusterId !== this.clusterId || (historyId ?? runId) === own) return false;
+    if (own === undefined || clusterId !== this.clusterId) return false;
+    // The process whose run id became the history id may have said hello before that.
+    if ((historyId ?? runId) === own) return false;
     return historyId !== undefined || waiting?.active !== memberIdOf(this.run.traits.incarnation);
   }
 

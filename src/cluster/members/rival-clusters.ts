@@ -45,7 +45,9 @@ export function reasonToYield(process: Hello, rival: Hello): HoldfastError | und
       ? process.clusterId > rival.clusterId
       : own.bootstrappedAtMs > other.bootstrappedAtMs;
   const hasLost = isInPlaceOf(own, other) && (isYounger || !isInPlaceOf(other, own));
-  if (!hasLost && !(isYounger && hasListed(process, rival) && hasListed(rival, process))) return undefined;
+  const listEachOther = hasListed(process, rival) && hasListed(rival, process);
+  const mustYield = hasLost || (isYounger && listEachOther);
+  if (!mustYield) return undefined;
   return new HoldfastError(
     'FOREIGN',
     `${process.name} runs a second cluster, while the first one still works on ${rival.name}. ` +

@@ -139,8 +139,11 @@ function termAt({ entries }: StoredLog, index: LogIndex): Term | undefined {
 function refuseLostEntry(stored: StoredLog, applied: EntryId, term: Term): void {
   const { base, entries } = stored;
   const isCovered = base.index > applied.index;
-  if (isCovered ? base.term >= applied.term : termAt(stored, applied.index) === applied.term) return;
-  if (base.index < applied.index && (entries?.termAt(entries.lastIndex) ?? base.term) <= term) return;
+  const hasEntry = isCovered ? base.term >= applied.term : termAt(stored, applied.index) === applied.term;
+  if (hasEntry) return;
+  const lastStoredTerm = entries?.termAt(entries.lastIndex) ?? base.term;
+  const isMerelyBehind = base.index < applied.index && lastStoredTerm <= term;
+  if (isMerelyBehind) return;
   const text = `this process has a write that the cluster has since lost (log entry ${applied.index})`;
   throw new HoldfastError('FAULTED', `${text}; open the store again`);
 }

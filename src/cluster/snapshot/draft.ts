@@ -83,8 +83,9 @@ function fileDraft({ store, machine, clock }: DraftDeps, { entryId }: SnapshotOf
       unsyncedBytes += bytes.length;
       if (unsyncedBytes < SYNC_BYTES) return;
       const mayRunAhead = unsyncedBytes < SYNC_BYTES_MAX;
-      if (!(await (mayRunAhead ? within(synced, bytes.length / BYTES_PER_MS_MIN, { clock }) : synced)))
-        return;
+      const graceMs = bytes.length / BYTES_PER_MS_MIN;
+      const isLastSyncDone = await (mayRunAhead ? within(synced, graceMs, { clock }) : synced);
+      if (!isLastSyncDone) return;
       unsyncedBytes = 0;
       synced = file.sync().then(() => true);
       // Catch-all: `sync` or `remove` awaits `synced`.

@@ -114,7 +114,11 @@ export class LogBudget {
   /** Records that a snapshot of `shard` has covered `bytes` of its log. */
   compacted(shard: ShardId, bytes: number): void {
     const weight = Math.min(1, bytes / this.bytesMax);
-    this.#shares = this.#shares.map((share, one) => share + weight * (Number(one === shard) - share));
+    // An exponential moving average: the share of this shard moves towards 1, and the others towards 0.
+    this.#shares = this.#shares.map((share, one) => {
+      const target = one === shard ? 1 : 0;
+      return share + weight * (target - share);
+    });
     this.#compactions += 1;
   }
 

@@ -88,7 +88,9 @@ export class PeerWorker {
     setOptionDifferences: (differences) => {
       this.#processState.optionDifferences = differences;
     },
-    restoreIdentity: () => void (this.run.hasEnded || this.run.identity?.restore()),
+    restoreIdentity: () => {
+      if (!this.run.hasEnded) this.run.identity?.restore();
+    },
     drain: () => {
       this.#drained = deferred();
       void this.#drain();
@@ -178,7 +180,10 @@ export class PeerWorker {
         ...platform,
         disk: shards.disk,
         logOf: (shard) => shards.logOf(shard),
-        onLogError: (error) => failure ?? this.run.fail(error),
+        onLogError: (error) => {
+          // After a declined promotion, the errors of its logs no longer matter.
+          if (failure === undefined) this.run.fail(error);
+        },
       });
     } catch (error) {
       failure = failureOf(toHoldfastError(error));

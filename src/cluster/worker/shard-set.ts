@@ -169,7 +169,8 @@ export class ShardSet {
     const opening = new Map<ShardId, Promise<OpenedShard | undefined>>();
     for (const parts of this.#setup.shards) {
       const open = () => this.#open(parts, bootstrapped, kept[parts.shard]);
-      opening.set(parts.shard, opening.get(parts.shard - parallelism)?.then(open) ?? open());
+      const predecessor = opening.get(parts.shard - parallelism);
+      opening.set(parts.shard, predecessor === undefined ? open() : predecessor.then(open));
     }
     for (const [shard, pending] of opening) {
       const opened = await pending;
@@ -613,8 +614,10 @@ export class ShardSet {
     this.alarm.stop();
     this.logDriver.stop();
     // During a rescue, a local read that throws could end the process. The application's thread blocks them afterwards.
-    for (const { driver } of this.#shards.values())
-      driver[this.#whyKeysUntrusted === undefined ? 'suspend' : 'stop']();
+    for (const { driver } of this.#shards.values()) {
+      if (this.#whyKeysUntrusted === undefined) driver.suspend();
+      else driver.stop();
+    }
     this.#onFault(failure);
     this.#post({ type: 'fault', failure });
   }
@@ -635,7 +638,9 @@ export class ShardSet {
     if (message.type === 'abandoned')
       return { ...message, abandoned: message.abandoned.map((one) => ({ ...one, ...context })) };
     const { failure } = message;
-    const [cause, advice] = failure?.code === 'NO_QUORUM' && remedy ? [reason, remedy] : [undefined, stall];
+    const hasRemedy = failure?.code === 'NO_QUORUM' && Boolean(remedy);
+    const cause = hasRemedy ? reason : undefined;
+    const advice = hasRemedy ? remedy : stall;
     return failure && advice
       ? { ...message, failure: { ...failure, message: `${cause ?? failure.message}. ${advice}` } }
       : message;
