@@ -19,7 +19,7 @@ export interface ClosingListener {
   readonly onNotUploaded: (reason: string) => void;
 }
 
-/** The steps that `Peer.close` waits for, in their order. Each has a time limit, and none changes the peer's state. */
+/** The steps that `Peer.close` waits for, in their order. None of them changes the peer's state. */
 export class Closing {
   readonly #peer: Peer;
   readonly #options: CheckedOptions;
@@ -78,7 +78,10 @@ export class Closing {
     this.#notPromoted = { reason: cause ? `${reason} (${cause.message})` : reason };
   }
 
-  /** Inspects the files, and waits until a snapshot has replaced the damaged ones (rules S9, S10). */
+  /**
+   * Inspects the files, and waits until a snapshot has replaced the damaged ones (rules S9, S10). Memory may hold the only good
+   * copy, so `closeTimeoutMs` limits only the time without progress.
+   */
   async replaceDamagedFiles(): Promise<void> {
     const { directory, id, clock, threads, link } = this.#peer;
     if (!directory?.isLocked || id === 0) return;

@@ -4,7 +4,7 @@
  * `MessagePort`.
  */
 
-import type { HoldfastError } from '../../base/errors.js';
+import { type HoldfastError, toHoldfastError } from '../../base/errors.js';
 import { setImmediate, setTimeout } from '../../base/timers.js';
 import { wordAt } from '../../disk/byte-cursor.js';
 import type { ShardId } from '../../engine/router.js';
@@ -43,13 +43,16 @@ export class Mailbox implements Channel {
     this.clients = keyspaces.map((_, shard) => new Client(shard, this));
   }
 
-  /** Starts collecting replies whenever the worker signals them. Calls `onError` if listening fails, now or later. */
+  /** Starts collecting replies whenever the worker signals them. Calls `onError` if that fails, now or later. */
   listen(onError: (error: HoldfastError) => void): void {
-    this.#stopListening = listenForWakeUps(
-      () => this.#native.listen(),
-      () => this.takeReplies(),
-      onError,
-    );
+    const onWake = (): void => {
+      try {
+        this.takeReplies();
+      } catch (error) {
+        onError(toHoldfastError(error));
+      }
+    };
+    this.#stopListening = listenForWakeUps(() => this.#native.listen(), onWake, onError);
   }
 
   /**

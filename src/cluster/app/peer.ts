@@ -348,24 +348,29 @@ export class Peer {
 
   /** Transfers leadership, drains pending requests, hands off the vote, and stops all threads. Called once. Never rejects. */
   async close(error: HoldfastError): Promise<void> {
-    // No step expects an error. After a bug, the threads and the lock must still be released.
-    await this.#closeGracefully(error).catch((bug) => logBug(internalError(bug)));
-    await this.#finishClose(error);
-  }
-
-  async #closeGracefully(error: HoldfastError): Promise<void> {
     const closing = new Closing(this, this.#options, this.#deps);
-    this.#beginClose(error);
-    await closing.drainCalls();
-    await closing.awaitPromotionIfOrphaned();
-    await closing.awaitPromotionIfDue();
-    this.#withdraw();
-    await closing.replaceDamagedFiles();
-    // Damage that no snapshot can replace faults the store. Its rescue needs the worker, which must not leave before that.
-    await this.#rescued;
-    await closing.handOffVote();
-    await closing.uploadFinalWrites();
-    await closing.replaceNewlyDamagedFiles();
+    const steps = [
+      () => this.#beginClose(error),
+      () => closing.drainCalls(),
+      () => closing.awaitPromotionIfOrphaned(),
+      () => closing.awaitPromotionIfDue(),
+      () => this.#withdraw(),
+      () => closing.replaceDamagedFiles(),
+      // Damage that no snapshot can replace faults the store. Its rescue needs the worker, which must not leave before that.
+      () => this.#rescued,
+      () => closing.handOffVote(),
+      () => closing.uploadFinalWrites(),
+      () => closing.replaceNewlyDamagedFiles(),
+      () => this.#finishClose(error),
+    ];
+    for (const step of steps) {
+      try {
+        await step();
+      } catch (bug) {
+        // No step expects an error. The later ones must still save the data, and release the threads and the lock.
+        logBug(internalError(bug));
+      }
+    }
   }
 
   #beginClose(error: HoldfastError): void {
@@ -458,7 +463,7 @@ export class Peer {
     // `holdfast recover` needs the lock too, but does not announce itself.
     if (directory.isWanted || this.#rescued) {
       if (!this.#rescued) this.#event({ event: 'directory', hasLock: false });
-      void this.#stopThreads();
+      this.#stopThreads().catch(logBug);
     } else
       this.#cancelPoll = this.clock.after(WANTED_EVERY_MS, () => this.#releaseWhenWanted(directory), {
         ref: false,

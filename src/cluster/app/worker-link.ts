@@ -7,6 +7,7 @@ import { limits } from '../../base/limits.js';
 import { within } from '../../base/wait.js';
 import { NO_REPLY, type SiblingRequest } from '../../engine/engine.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
+import { failureOf } from '../failure.js';
 import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
 import type { ShardClient } from './client.js';
 import { DeferredReads } from './deferred-reads.js';
@@ -41,16 +42,27 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
     this.deferredReads = new DeferredReads(keyspaces, this.mailbox, timeoutMs);
   }
 
-  /** Starts listening on the port. `onNotice` receives every message that is not a reply. */
+  /** Starts listening on the port. `onNotice` receives every message that is not a reply, and a fault after a bug. */
   connect(port: MessagePort | Worker, onNotice: (notice: FromWorker) => void): void {
     this.#port = port;
     const { clients } = this.mailbox;
-    port.on('message', (message: FromWorker | LinkMessage) => {
+    const handle = (message: FromWorker | LinkMessage): void => {
       this.mailbox.takeReplies();
-      if (!('type' in message)) return this.receive(message);
+      if (!('type' in message)) {
+        this.receive(message);
+        return;
+      }
       if ('shard' in message && clients[message.shard]?.receive(message)) return;
       if (message.type === 'peers') this.peers = message.peers;
       onNotice(message);
+    };
+    port.on('message', (message) => {
+      try {
+        handle(message);
+      } catch (error) {
+        // Catch-all: any error faults the store.
+        onNotice({ type: 'fault', failure: failureOf(error) });
+      }
     });
   }
 

@@ -33,7 +33,7 @@ export function damageOf({ snapshots, logHealth }: ShardFiles): string | undefin
     : damage;
 }
 
-interface PendingOptions {
+interface AdvanceOptions {
   /** Whether to start a last inspection of the files. */
   readonly isFirst: boolean;
   readonly isDiskHung: boolean;
@@ -43,8 +43,8 @@ interface PendingOptions {
   readonly wake: () => void;
 }
 
-/** On the shard worker: returns the inspections and snapshots that `close()` still has to wait for. */
-export function pendingReplacements(shards: readonly ShardFiles[], options: PendingOptions): Work[] {
+/** On the shard worker: starts the inspections and snapshots that `close()` needs, and returns the unfinished ones. */
+export function advanceReplacements(shards: readonly ShardFiles[], options: AdvanceOptions): Work[] {
   const { isFirst, isDiskHung, isAlone, wake } = options;
   for (const { snapshots, logHealth } of isFirst ? shards : []) {
     snapshots.beginClose();
@@ -61,7 +61,7 @@ export function pendingReplacements(shards: readonly ShardFiles[], options: Pend
 /**
  * On the application's thread: resolves when `poll` reports no more work. `closeTimeoutMs` limits only the time without progress.
  *
- * @param poll - Calls {@link pendingReplacements}.
+ * @param poll - Calls {@link advanceReplacements}.
  */
 export async function untilReplaced(
   clock: Clock,

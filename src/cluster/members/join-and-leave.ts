@@ -21,7 +21,7 @@ const lastCopy = (cause?: string): UnsafeClose => ({
 });
 
 /** Access to the shards of this process. The promises reject if the store has faulted or closed. */
-export interface LifeCycleDeps {
+export interface JoinAndLeaveDeps {
   readonly clock: Pick<Clock, 'now' | 'after'>;
   /** Returns the state of all shards. */
   status(): Promise<readonly ShardVoteState[]>;
@@ -88,7 +88,7 @@ export interface LeaveLimits {
  * one. Having the data is not enough: a rollout stops the next peer as soon as this process is ready, and the remaining
  * voters must then form a connected majority.
  */
-export async function waitUntilJoined(deps: LifeCycleDeps): Promise<void> {
+export async function waitUntilJoined(deps: JoinAndLeaveDeps): Promise<void> {
   for (;;) {
     const shards = await deps.status();
     const voteStates = new Set((deps.rules ?? ALL_SHARDS).voteStates(shards));
@@ -107,7 +107,7 @@ export async function waitUntilJoined(deps: LifeCycleDeps): Promise<void> {
  * the reason why it is not.
  */
 export async function leave(
-  deps: LifeCycleDeps,
+  deps: JoinAndLeaveDeps,
   self: Departure,
   limits: LeaveLimits,
 ): Promise<UnsafeClose | undefined> {
@@ -132,7 +132,7 @@ export async function leave(
  * process at a time.
  */
 async function othersConnected(
-  deps: LifeCycleDeps,
+  deps: JoinAndLeaveDeps,
   self: Departure,
   deadlineMs: Milliseconds,
 ): Promise<string | undefined> {
@@ -154,7 +154,7 @@ async function othersConnected(
  * data.
  */
 async function passLastVoteOn(
-  deps: LifeCycleDeps,
+  deps: JoinAndLeaveDeps,
   self: Departure,
   limits: LeaveLimits,
   deadlineMs: Milliseconds,
@@ -177,7 +177,7 @@ async function passLastVoteOn(
  * our vote. Returns undefined if exiting is safe, and otherwise the reason why it is not.
  */
 async function passVoteOn(
-  deps: LifeCycleDeps,
+  deps: JoinAndLeaveDeps,
   self: Departure,
   { timeoutMs, isolatedMs }: LeaveLimits,
   deadlineMs: Milliseconds,
@@ -226,7 +226,7 @@ async function passVoteOn(
  * resume.
  */
 function lossWithoutMajority(
-  deps: LifeCycleDeps,
+  deps: JoinAndLeaveDeps,
   { isReady }: ShardVoteState,
   hasVote: boolean,
 ): UnsafeClose | undefined {
@@ -242,7 +242,7 @@ function lossWithoutMajority(
  * to ask, and would report an unsafe close.
  */
 async function othersInformed(
-  deps: LifeCycleDeps,
+  deps: JoinAndLeaveDeps,
   shards: readonly ShardVoteState[],
   deadlineMs: Milliseconds,
 ): Promise<void> {
@@ -269,7 +269,7 @@ function mayAbort({ role, joint }: ShardVoteState): boolean {
 
 /** Sends the leave request. Resolves to undefined at the deadline, so the caller reports the last reply's reason. */
 function askUntil(
-  { clock, ask, peers }: LifeCycleDeps,
+  { clock, ask, peers }: JoinAndLeaveDeps,
   self: Departure,
   deadlineMs: Milliseconds,
 ): Promise<MemberReply | undefined> {

@@ -33,7 +33,7 @@ import { remedyOf } from './remedy.js';
 import { type RunningProcess, Succession } from './succession.js';
 
 const DONE: MemberReply = { done: true };
-/** C8: election timeouts after which a disconnected voter is presumed dead, if `#givesUpTheDead` applies. */
+/** C8: election timeouts after which a disconnected voter is presumed dead, if `#passesToSpares` applies. */
 const DEAD_AFTER_TIMEOUTS = 4;
 
 /** Dependencies of {@link MemberChanges}. */

@@ -307,7 +307,6 @@ export class Membership {
   #hasOtherHistory({ clusterId, historyId, runId, waiting }: Hello): boolean {
     const own = this.#bootstrap?.historyId;
     if (own === undefined || clusterId !== this.clusterId) return false;
-    // The process whose run id became the history id may have said hello before that.
     if ((historyId ?? runId) === own) return false;
     return historyId !== undefined || waiting?.active !== memberIdOf(this.run.traits.incarnation);
   }

@@ -369,11 +369,14 @@ export class DirectoryAccess {
 
   /** Leaves the directory for good. No thread of this process may use the files any more. Idempotent. */
   release(): void {
-    this.beginClose();
-    this.options.withdraw();
-    this.presence.remove();
-    this.#lock?.release();
-    this.#lock = undefined;
+    try {
+      this.beginClose();
+      this.options.withdraw();
+      this.presence.remove();
+    } finally {
+      this.#lock?.release();
+      this.#lock = undefined;
+    }
   }
 }
 

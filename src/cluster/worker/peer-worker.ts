@@ -9,7 +9,7 @@ import { closePreloadedArchive, preloadArchive } from '../archive/thread.js';
 import type { Caller, Callers } from '../callers.js';
 import { RescueWriter } from '../damage/rescue-writer.js';
 import { failureOf } from '../failure.js';
-import { type LifeCycleDeps, leave, waitUntilJoined } from '../members/join-and-leave.js';
+import { type JoinAndLeaveDeps, leave, waitUntilJoined } from '../members/join-and-leave.js';
 import type {
   ApplicationCalls,
   DriverStatus,
@@ -127,7 +127,7 @@ export class PeerWorker {
   }
 
   /** A wait can outlast a promotion, so each function uses the run of that moment. */
-  get #lifeCycle(): LifeCycleDeps {
+  get #joinAndLeaveDeps(): JoinAndLeaveDeps {
     return {
       ...this.run.setup.settings,
       clock: this.run.platform.clock,
@@ -148,7 +148,7 @@ export class PeerWorker {
 
   async waitUntilJoined(standbys: number): Promise<void> {
     this.run.identity?.caughtUp();
-    await Promise.all([waitUntilJoined(this.#lifeCycle), this.#archiveLoaded]);
+    await Promise.all([waitUntilJoined(this.#joinAndLeaveDeps), this.#archiveLoaded]);
     await catchUp({
       clock: this.run.platform.clock,
       openTimeoutMs: this.run.setup.settings.openTimeoutMs,
@@ -156,7 +156,7 @@ export class PeerWorker {
       work: () => this.run.network.work,
     });
     // While this process caught up, a vote may have become vacant, or a connection between voters may have failed.
-    await waitUntilJoined(this.#lifeCycle);
+    await waitUntilJoined(this.#joinAndLeaveDeps);
     await this.#processState.subscribers.untilReported(() => {
       const { roster } = this.run.network;
       const connected = roster.processes?.filter(({ hasLock }) => !hasLock) ?? [];
@@ -255,7 +255,7 @@ export class PeerWorker {
     if (membership.bootstrap === undefined) return undefined;
     const departure = { id: self.id, runId: setup.runId, isDurable: setup.settings.dir !== undefined };
     const announce = () => this.run.emit({ event: 'awaitsSuccessor' });
-    return leave(this.#lifeCycle, departure, {
+    return leave(this.#joinAndLeaveDeps, departure, {
       timeoutMs,
       isolatedMs: membership.bootstrap.timers.electionTimeoutMs,
       onAwaitingSuccessor: setup.settings.awaitsSuccessor ? announce : undefined,

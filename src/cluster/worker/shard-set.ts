@@ -19,7 +19,7 @@ import { diskStallOf } from '../../status/disk-stall.js';
 import type { Work } from '../../status/progress.js';
 import { Backups } from '../backup/backups.js';
 import { decodeDigestReport } from '../comparison.js';
-import { damageOf, pendingReplacements } from '../damage/replacement.js';
+import { advanceReplacements, damageOf } from '../damage/replacement.js';
 import { isDamage } from '../damage/rescue.js';
 import { failureOf } from '../failure.js';
 import { transfereeOf } from '../followers.js';
@@ -478,7 +478,7 @@ export class ShardSet {
   /** See `WorkerCalls.replaceDamage`. */
   replaceDamage(isFirst: boolean): Work[] {
     if (this.#faulted) return [];
-    return pendingReplacements([...this.#shards.values()], {
+    return advanceReplacements([...this.#shards.values()], {
       isFirst,
       isDiskHung: this.#diskWaits.own === 'hung',
       isAlone: this.#network.members?.members.length === 1,

@@ -1,7 +1,9 @@
 /** A bug on the application's thread is reported, and an error of the system at the same place is not. */
+
 import { open } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Closing } from '../../../dist/cluster/app/closing.js';
+import { Mailbox } from '../../../dist/cluster/app/mailbox.js';
 import { DirectoryAccess } from '../../../dist/cluster/sharing/directory-access.js';
 import { emptyDirectory } from '../../disk/directories.js';
 
@@ -26,6 +28,15 @@ test.each(['compareOptions', 'restoreFiles'] as const)('a bug in %s faults the s
   await expect(store.set('key', 'value')).rejects.toMatchObject({ code: 'FAULTED' });
 });
 
+test('a bug while the replies are settled faults the store', async () => {
+  const { store, faults } = await openWatched();
+  using _ = vi
+    .spyOn(Mailbox.prototype, 'takeReplies')
+    .mockImplementationOnce(throwing(new TypeError('planted')));
+  await Promise.allSettled([store.set('key', 'value')]);
+  await expect.poll(() => faults, SOON).toMatchObject([{ code: 'FAULTED' }]);
+});
+
 test('the upkeep outlasts a lack of descriptors', async () => {
   const { store, faults } = await openWatched();
   const shortage = Object.assign(new Error('too many open files'), { code: 'EMFILE' });
@@ -35,13 +46,15 @@ test('the upkeep outlasts a lack of descriptors', async () => {
   expect(faults).toEqual([]);
 });
 
-test('after a bug in one of its steps, close() warns and still releases the directory', async () => {
+test('after a bug in one of its steps, close() warns and takes the other steps', async () => {
   const dir = emptyDirectory();
   const { store } = await openWatched(dir);
   await store.set('key', 'value');
   using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   using _ = vi.spyOn(Closing.prototype, 'handOffVote').mockRejectedValueOnce(new TypeError('planted'));
+  using upload = vi.spyOn(Closing.prototype, 'uploadFinalWrites');
   await store.close();
+  expect(upload).toHaveBeenCalledOnce();
   expect(warn.mock.calls).toMatchObject([
     [expect.any(String), { code: 'HOLDFAST_BUG', detail: expect.stringContaining('planted') }],
   ]);

@@ -1,6 +1,6 @@
 /** What `close()` waits for, especially with partial replication (rule C12). */
 import { describe, expect, it } from 'vitest';
-import { type LifeCycleDeps, leave } from '../../../src/cluster/members/join-and-leave.js';
+import { type JoinAndLeaveDeps, leave } from '../../../src/cluster/members/join-and-leave.js';
 import { Mesh } from '../../../src/cluster/members/mesh.js';
 import { OWN_ROWS } from '../../../src/cluster/partial/vote-rules.js';
 import type { DriverStatus, PeerInfo } from '../../../src/cluster/protocol.js';
@@ -11,7 +11,7 @@ const LIMITS = { timeoutMs: 10_000, isolatedMs: 1_000 };
 const STEP_MS = 1_000;
 
 /** Returns a closing process, after its vote in shard 1 has passed to another one. */
-function closing(): LifeCycleDeps {
+function closing(): JoinAndLeaveDeps {
   let nowMs = 0;
   const after = (ms: number, work: () => void) => {
     const timer = setTimeout(work, ms >= STEP_MS ? ms : 0);

@@ -7,7 +7,7 @@ const PARTIAL_MODE = /\bpartial\b/;
 /** The only files that import that code. Each one chooses an implementation, and the value says of what. */
 export const CHOOSERS: Readonly<Record<string, string>> = {
   'src/store/open/open.ts': "the engine on the application's thread",
-  'src/cluster/worker/replication-mode.ts': 'the `Layout` of the shard worker',
+  'src/cluster/worker/replication-mode.ts': 'the `ReplicationMode` of the shard worker',
   'src/cluster/worker/platform.ts': 'the state machine of a shard',
   'src/cluster/worker/open-shard.ts': 'the holding, the role, the members and the snapshots of a shard',
   'src/cluster/worker/peer-network.ts': 'the reports between processes',

@@ -24,7 +24,7 @@ export const JSON_FORMATS: Readonly<Record<string, Source>> = {
   processClients: ['resp-server/client-list.ts', 'ClientsAnswer'],
   // The data directory.
   identity: ['disk/identity.ts', 'IdentityRecord'],
-  rescue: ['disk/rescue-file.ts', 'RescueRecord'],
+  rescue: ['cluster/damage/rescue-file.ts', 'RescueRecord'],
   storeOptions: ['cluster/sharing/option-watch.ts', 'OptionRecord'],
   processOptions: ['cluster/sharing/option-watch.ts', 'Published'],
   // Log entries and snapshots.
