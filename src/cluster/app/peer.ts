@@ -421,6 +421,8 @@ export class Peer {
   }
 
   #fault(fault: Fault): undefined {
+    // No fault can report a bug in the last steps of `close()`. After an earlier fault, this may only be its echo.
+    if (fault.cause !== undefined && codeOf(this.ended.reason) === 'CLOSED') logBug(fault.cause);
     if (this.state.isIn('faulted', 'closed')) return;
     this.state.setPhase('faulted');
     this.#withdraw();

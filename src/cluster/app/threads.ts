@@ -1,8 +1,10 @@
 /** Starts and stops the shard worker of a peer, which starts all further threads. */
 
 import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
-import { logBug } from '../../base/bugs.js';
+import { isBug, logBug } from '../../base/bugs.js';
+import { postableBug } from '../../base/errors.js';
 import { newDurations } from '../../base/histogram.js';
+import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { deferred, firstEvent, within } from '../../base/wait.js';
 import type { CheckedOptions } from '../../options/open.js';
@@ -33,7 +35,7 @@ export class Threads {
   }
 
   /**
-   * Starts the worker. Any exit is reported to `onNotice` as a fault, so the caller must ignore faults after `close()`.
+   * Starts the worker. Any exit is reported to `onNotice` as a fault, so the caller must expect one after `close()`.
    */
   startWorker(setup: WorkerSetup, onNotice: (notice: FromWorker) => void): void {
     const channel = this.#options.resp && new MessageChannel();
@@ -44,12 +46,15 @@ export class Threads {
       workerData,
       transferList: portsOf(workerData),
     });
-    const fault = (message: string) => onNotice({ type: 'fault', failure: { code: 'FAULTED', message } });
+    const fault = (message: string, cause?: Error) =>
+      onNotice({ type: 'fault', failure: { code: 'FAULTED', message, cause } });
     this.#link.connect(worker, (notice) => {
       if (notice.type === 'stopped') this.#stopped.resolve();
       onNotice(notice);
     });
-    worker.on('error', (cause: Error) => fault(`a worker failed: ${cause.message}`));
+    worker.on('error', (error) =>
+      fault(`a worker failed: ${messageOf(error)}`, isBug(error) ? postableBug(error) : undefined),
+    );
     worker.on('exit', () => {
       this.#stopped.resolve();
       fault('a worker exited');

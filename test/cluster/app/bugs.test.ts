@@ -1,9 +1,10 @@
 /** A bug on the application's thread is reported, and an error of the system at the same place is not. */
-
+import type { Worker } from 'node:worker_threads';
 import { open } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Closing } from '../../../dist/cluster/app/closing.js';
 import { Mailbox } from '../../../dist/cluster/app/mailbox.js';
+import { WorkerLink } from '../../../dist/cluster/app/worker-link.js';
 import { DirectoryAccess } from '../../../dist/cluster/sharing/directory-access.js';
 import { emptyDirectory } from '../../disk/directories.js';
 
@@ -59,4 +60,17 @@ test('after a bug in one of its steps, close() warns and takes the other steps',
     [expect.any(String), { code: 'HOLDFAST_BUG', detail: expect.stringContaining('planted') }],
   ]);
   expect(await (await openWatched(dir)).store.get('key')).toBe('value');
+});
+
+test('close() warns of a bug while the shard worker stops', async () => {
+  using connect = vi.spyOn(WorkerLink.prototype, 'connect');
+  const { store, faults } = await openWatched();
+  const worker = connect.mock.calls[0]?.[0] as Worker;
+  using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  worker.prependListener('exit', () => worker.emit('error', new TypeError('planted')));
+  await store.close();
+  expect(faults).toEqual([]);
+  expect(warn.mock.calls).toMatchObject([
+    [expect.any(String), { code: 'HOLDFAST_BUG', detail: expect.stringContaining('planted') }],
+  ]);
 });
