@@ -157,7 +157,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
     });
     this.#timeoutMs = timeoutMs;
     this.#unwatchScripts =
-      engine.data && watchStoppedScripts(engine.data.keyspaces, events, () => this.#faults.poll());
+      engine.data && watchStoppedScripts(engine.data.keyspaces, events, (check) => this.#faults.poll(check));
   }
 
   /**

@@ -3,6 +3,7 @@ import { type Duplex, PassThrough } from 'node:stream';
 import { HoldfastError, open, type Store } from 'holdfast';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { BlockedClients } from '../../dist/commands/blocking/blocked-clients.js';
+import { native } from '../../dist/native/addon.js';
 import { ThreadLink } from '../../dist/native/thread-link.js';
 import { RespClient } from '../../dist/resp/client/resp-client.js';
 import { ReplySplitter } from '../../dist/resp/codec/reply-splitter.js';
@@ -85,4 +86,12 @@ test.each<[string, string, (stream: PassThrough) => unknown]>([
   cause(stream);
   await expect(client.read()).rejects.toMatchObject({ code });
   expect(logged).toEqual(code === 'INTERNAL' ? LOGGED_BUG : []);
+});
+
+test('a bug in the periodic check for stopped scripts faults the store', async () => {
+  const faulted = new Promise((resolve) => store.on('fault', resolve));
+  vi.spyOn(native, 'takeScriptStops').mockImplementation(bug);
+  expect(await faulted).toMatchObject({ code: 'FAULTED', cause: { message: 'planted' } });
+  await store.close();
+  expect(logged).toEqual(LOGGED_BUG);
 });

@@ -1,4 +1,5 @@
-import { HoldfastError } from '../../base/errors.js';
+import { isBug } from '../../base/bugs.js';
+import { HoldfastError, internalError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { clearInterval, setInterval } from '../../base/timers.js';
 import { throwUncaught } from '../../base/uncaught.js';
@@ -51,16 +52,20 @@ export class FaultWatch {
     if (this.#engine.kind === 'memory') this.#checkKeyspaces();
   }
 
-  /** Faults the store after a panic on a calling thread. A shard worker, if there is one, would only notice at the next write. */
-  poll(): void {
+  /**
+   * Faults the store if the periodic `work` throws, or after a panic on a calling thread. A shard worker, if there is one, would
+   * only notice that panic at the next write.
+   */
+  poll(work: () => void): void {
     if (this.#open === undefined || this.error !== undefined) return;
     try {
+      work();
       this.#checkKeyspaces();
     } catch (cause) {
       // Catch-all: any error faults the store.
-      const error = new HoldfastError('FAULTED', messageOf(cause));
+      const error = new HoldfastError('FAULTED', messageOf(cause), { cause });
       if (this.#engine.cluster === undefined) this.#events.emit('fault', error);
-      else this.#engine.cluster.fault(error);
+      else this.#engine.cluster.fault(isBug(cause) ? internalError(cause) : error);
     }
   }
 

@@ -24,7 +24,7 @@ function tryAttach(keyspaces: readonly number[]): NativeHandle<string> | undefin
 export function watchStoppedScripts(
   keyspaces: readonly number[],
   events: StoreEmitter,
-  onTick: () => void,
+  poll: (check: () => void) => void,
 ): (close: () => Promise<void>) => Promise<void> {
   const check = (): void => {
     for (const [shard, id] of keyspaces.entries()) {
@@ -33,10 +33,7 @@ export function watchStoppedScripts(
         queueMicrotask(() => events.emit('scriptStopped', { shard, code: 'SCRIPT_LIMIT', message }));
     }
   };
-  const timer = setInterval(() => {
-    check();
-    onTick();
-  }, CHECK_EVERY_MS).unref();
+  const timer = setInterval(() => poll(check), CHECK_EVERY_MS).unref();
   return async (close) => {
     // A script can still be stopped while the store closes. The handle keeps the keyspaces until the last check.
     const handle = tryAttach(keyspaces);
@@ -44,7 +41,11 @@ export function watchStoppedScripts(
       await close();
     } finally {
       clearInterval(timer);
-      check();
+      try {
+        check();
+      } catch (error) {
+        logBug(error);
+      }
       handle?.release();
     }
   };
