@@ -43,7 +43,10 @@ export class RedisClients {
     deps.events.on('disk', ({ isFull }) => this.endpoint?.counters.set('isDiskFull', Number(isFull)));
     deps.events.on('quorum', ({ isLost }) => isLost && this.endpoint?.endPortClients());
     // A process of the directory may have missed changes while it was disconnected.
-    deps.events.on('peer', ({ isConnected }) => isConnected && void this.endpoint?.sharedUsers?.send());
+    deps.events.on(
+      'peer',
+      ({ isConnected }) => isConnected && this.endpoint?.sharedUsers?.send().catch(logBug),
+    );
   }
 
   /** Opens the addresses of the option `resp`. Of the processes that share a directory, only the one with the lock has them (rule W3). */

@@ -3,6 +3,7 @@
  * in-process clients and the console log in on standbys too, and can change users there. For each name, the newest change
  * wins. Nothing is stored, so the directory never contains the digest of a password.
  */
+import { logBug } from '../../base/bugs.js';
 import { digestOf } from '../../base/digest.js';
 import { HoldfastError } from '../../base/errors.js';
 import { sleep } from '../../base/timers.js';
@@ -97,7 +98,7 @@ export class SharedUsers {
     this.#isJoining = false;
   }
 
-  /** Resolves once the other processes have these users. One that is blocked for over a second gets them later. Never rejects. */
+  /** Resolves once the other processes have these users. One that is blocked for over a second gets them later. Rejects only for a bug. */
   send(): Promise<readonly unknown[]> {
     return this.#cluster.askSiblings({ topic: 'users', value: this.#message });
   }
@@ -128,7 +129,7 @@ export class SharedUsers {
         else this.#versions.set(name, { ...own, readAtMs });
       }
     });
-    void this.send();
+    this.send().catch(logBug);
   }
 
   async #receive({ versions }: UsersMessage): Promise<void> {
