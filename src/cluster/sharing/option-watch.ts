@@ -11,7 +11,16 @@ import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { backoffMs } from '../../base/backoff.js';
 import { attempt } from '../../base/bugs.js';
-import { parseJson } from '../../base/json-shape.js';
+import {
+  boolean,
+  objectOf,
+  optional,
+  parseJson,
+  recordOf,
+  type Shape,
+  shapeOf,
+  string,
+} from '../../base/json-shape.js';
 import { replaceFile } from '../../disk/durable-file.js';
 import {
   destructiveOptions,
@@ -55,6 +64,17 @@ interface OptionRecord {
   /** The most recent value of every option that the store has ever run with. */
   readonly inForce: StoreOptions;
 }
+
+/** JSON has turned `Infinity` into null, which all comparisons treat like a missing value. */
+const KEEPS = shapeOf<number | undefined>((value) => typeof (value ?? 0) === 'number');
+const STORE_OPTIONS = recordOf(objectOf<StoreOptions[string]>({ digest: string, keeps: KEEPS }));
+const PUBLISHED = objectOf<Published>({
+  process: string,
+  options: STORE_OPTIONS,
+  isOpen: boolean,
+  proofs: optional(objectOf<SecretProofs>({ publicKey: string, macs: recordOf(recordOf(string)) })),
+});
+const OPTION_RECORD = objectOf<OptionRecord>({ options: STORE_OPTIONS, inForce: STORE_OPTIONS });
 
 /** Receives the findings of an {@link OptionWatch}. */
 export interface OptionListener {
@@ -140,7 +160,10 @@ export class OptionWatch {
   }
 
   #readRecord(): OptionRecord | undefined {
-    const record = parse<OptionRecord>(attempt(() => readPrivateSync(join(this.#dir, RECORD_FILE))));
+    const record = parse(
+      OPTION_RECORD,
+      attempt(() => readPrivateSync(join(this.#dir, RECORD_FILE))),
+    );
     this.#inForce = { ...this.#inForce, ...record?.inForce };
     return record;
   }
@@ -234,7 +257,7 @@ export class OptionWatch {
   }
 
   #noteActive(text: string | undefined): Published | undefined {
-    this.#active = parse(text) ?? this.#active;
+    this.#active = parse(PUBLISHED, text) ?? this.#active;
     return this.#active;
   }
 
@@ -316,7 +339,11 @@ export class OptionWatch {
   }
 
   #waiters(): Published[] {
-    const read = (file: string) => parse(attempt(() => readPrivateSync(this.#fileOf(file))));
+    const read = (file: string) =>
+      parse(
+        PUBLISHED,
+        attempt(() => readPrivateSync(this.#fileOf(file))),
+      );
     return this.#presence.others().flatMap((file) => read(file) ?? []);
   }
 
@@ -355,8 +382,7 @@ function listGroups(groups: readonly (readonly [text: string, names: readonly st
 }
 
 /** Returns undefined for missing, partially written or damaged JSON. */
-function parse<T = Published>(text: string | undefined): T | undefined {
+function parse<T>(shape: Shape<T>, text: string | undefined): T | undefined {
   const parsed = parseJson(text ?? '');
-  const options = parsed?.options;
-  return options && typeof options === 'object' && Object.values(options).every(Boolean) ? parsed : undefined;
+  return shape(parsed) === undefined ? parsed : undefined;
 }

@@ -137,6 +137,17 @@ test('a process reports the options of a successor that exited right after the h
   ]);
 });
 
+test.each([
+  '{"options":{"maxMemory":null}}',
+  '{"options":{"maxMemory":{"digest":"a"}},"isOpen":true,"process":{"toString":1}}',
+])('a standby ignores the damaged options %s', (text) => {
+  using dir = temporaryDirectory();
+  const listener = { onDifferences() {}, onWarning() {} };
+  const watch = new OptionWatch(new Presence(dir.path), {}, {}, listener, processClock);
+  watch.checkAsWaiter(text);
+  expect(watch.differences).toEqual([]);
+});
+
 test('a start that drops options warns, and an eviction policy gets the lock back after all have restarted', async () => {
   await using workers = new Workers();
   const cache = { maxMemory: '64mb', maxMemoryPolicy: 'allkeys-lru' } as const;
