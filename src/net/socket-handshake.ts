@@ -56,10 +56,12 @@ export class MutualRefusal extends HoldfastError {}
 export function performHandshake(socket: Socket, options: SocketHandshakeOptions): Connection {
   const { label, timeoutMs, signal, onReady, onFailed } = options;
   const handshake = handshakeOf(socket, options);
-  const onTimeout = (): void =>
-    connection.destroy(
-      tagged('noHandshake', new HoldfastError('IO', `${label}: no handshake within ${timeoutMs} ms`)),
-    );
+  const onTimeout = (): void => {
+    // The kernel accepts connections for a paused process, so this tells one from a firewall.
+    const detail = socket.connecting ? ', and no TCP connection' : '';
+    const text = `${label}: no handshake within ${timeoutMs} ms${detail}`;
+    connection.destroy(tagged('noHandshake', new HoldfastError('IO', text)));
+  };
   const onAbort = (): void => connection.destroy(new HoldfastError('ABORTED', `${label}: cancelled`));
   const timer = startStepTimer(socket, timeoutMs, onTimeout);
   const cleanUp = (): void => {

@@ -108,9 +108,9 @@ export class Election {
     if (!this.#recovery.mayVote)
       return 'a power failure may have cost this peer entries, so peers with intact logs vote first (P2)';
     if (!rules.upToDate(last, log.last))
-      return `its log ends at ${endOf(last)}, but ours at ${endOf(log.last)} (E2)`;
+      return `the candidate's log ends at ${endOf(last)}, but ours at ${endOf(log.last)} (E2)`;
     if (last.index < reportedCommit)
-      return `its log ends at index ${last.index}, but a leader has committed index ${reportedCommit} (I4)`;
+      return `the candidate's log ends at index ${last.index}, but a leader has committed index ${reportedCommit} (I4)`;
     return undefined;
   }
 
@@ -329,7 +329,8 @@ export class Election {
   #describeReply(what: string, { from, lastIndex, lastTerm }: PreVote | Vote, refusal?: string): string {
     const name = this.#core.nameOf(from);
     if (refusal !== undefined) return `refuses its ${what} to ${name}: ${refusal}`;
-    return `grants its ${what} to ${name}: its log is up to date at ${endOf({ index: lastIndex, term: lastTerm })} (E2)`;
+    const delay = what === 'vote' ? ', as soon as that is on disk' : '';
+    return `grants its ${what} to ${name}${delay}: the candidate's log is up to date at ${endOf({ index: lastIndex, term: lastTerm })} (E2)`;
   }
 
   /** E1: whether the leader was heard recently and a connection to it is open. */

@@ -49,8 +49,8 @@ const ROLE_TEXTS: Readonly<Record<DirectoryRole['name'], string>> = {
   standby: 'is a standby, and polls the lock of its directory (W2)',
   promoting: 'begins its promotion, because it has the data and got the lock of its directory (W3)',
   handingOver: 'hands its directory over, because a standby should run the store instead (W7)',
-  active: 'is an active process, not a standby',
-  withdrawn: 'will not be promoted, because it is closing, is faulted or has to start again',
+  active: 'runs the store itself',
+  withdrawn: 'stops polling the lock of its directory, and will not be promoted',
 };
 
 const textOf = (role: DirectoryRole): string =>

@@ -122,7 +122,7 @@ export class MemberChanges {
     const unlisted = succession.whyUnlisted((process) => process.id === id);
     if (unlisted !== undefined) return `${unlisted.reason} (C8)`;
     if (this.#isStalled(id)) return 'its log cannot be written (C20)';
-    return this.isReadyToVote(id) ? undefined : 'it is still copying the data (C3)';
+    return this.isReadyToVote(id) ? undefined : 'it does not have the data yet (C3)';
   }
 
   /**

@@ -433,7 +433,7 @@ export class RollCall {
       return false;
     }
     this.#deps.debug?.(
-      `votes in the roll call for ${name}, in term ${term}: all ${roll.length} listed processes have answered (L3)`,
+      `votes in the roll call for ${name}: all ${roll.length} listed processes have answered (L3)`,
     );
     if (subject === 'bootstrap') this.#bootstrapTerm = term;
     else this.#voted.add(subject);

@@ -160,10 +160,7 @@ export class OptionWatch {
   }
 
   #readRecord(): OptionRecord | undefined {
-    const record = parse(
-      OPTION_RECORD,
-      attempt(() => readPrivateSync(join(this.#dir, RECORD_FILE))),
-    );
+    const record = parse(OPTION_RECORD, tryRead(join(this.#dir, RECORD_FILE)));
     this.#inForce = { ...this.#inForce, ...record?.inForce };
     return record;
   }
@@ -330,7 +327,7 @@ export class OptionWatch {
     this.#hasFile = true;
     const path = this.#fileOf(this.#presence.path);
     const text = JSON.stringify(this.#own);
-    if (attempt(() => readPrivateSync(path)) === text) return;
+    if (tryRead(path) === text) return;
     attempt(() => {
       const fd = openPrivateSync(path, 'w');
       attempt(() => writeSync(fd, text));
@@ -339,11 +336,7 @@ export class OptionWatch {
   }
 
   #waiters(): Published[] {
-    const read = (file: string) =>
-      parse(
-        PUBLISHED,
-        attempt(() => readPrivateSync(this.#fileOf(file))),
-      );
+    const read = (file: string) => parse(PUBLISHED, tryRead(this.#fileOf(file)));
     return this.#presence.others().flatMap((file) => read(file) ?? []);
   }
 
@@ -380,6 +373,8 @@ function describe(one: Published, other: Published): string {
 function listGroups(groups: readonly (readonly [text: string, names: readonly string[]])[]): string[] {
   return groups.flatMap(([text, names]) => (names.length === 0 ? [] : `${text} ${names.join(', ')}`));
 }
+
+const tryRead = (path: string): string | undefined => attempt(() => readPrivateSync(path));
 
 /** Returns undefined for missing, partially written or damaged JSON. */
 function parse<T>(shape: Shape<T>, text: string | undefined): T | undefined {

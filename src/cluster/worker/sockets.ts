@@ -139,7 +139,7 @@ export class Sockets {
         this.#network.up(connectedPeerOf(hello, platform.clock.now(), this.link?.hostOf(id))),
       onDown: (peer, reason) => {
         platform.debug?.(
-          `has lost its connection to ${this.#network.connected.get(peer)?.name}: ${reason?.message ?? 'it was closed, or replaced by a new one'}`,
+          `has lost its connection to ${this.#network.connected.get(peer)?.name}: ${reason?.message ?? 'the other side has closed it, or has reconnected'}`,
         );
         this.#network.down(peer);
         if (reason?.code === CLONED && !membership.hasYielded)
