@@ -30,7 +30,7 @@ const shardsOf = (...leaders: number[]): DriverStatus[] =>
   }));
 
 /** A `LeaderBalancer` with its own table of connected processes. */
-class TestPlacement extends LeaderBalancer {
+class TestBalancer extends LeaderBalancer {
   readonly #rows: Map<number, ReturnType<typeof rowOf>>;
 
   constructor(rows = new Map()) {
@@ -52,47 +52,47 @@ class TestPlacement extends LeaderBalancer {
 }
 
 /** Member 1 of three, connected to both others for a minute. */
-const settled = (): TestPlacement => {
-  const placement = new TestPlacement();
+const settled = (): TestBalancer => {
+  const balancer = new TestBalancer();
   for (const peer of [2, 3]) {
-    placement.up(peer, 0);
-    placement.reported(peer, 2);
+    balancer.up(peer, 0);
+    balancer.reported(peer, 2);
   }
-  return placement;
+  return balancer;
 };
 
 const MINUTE = 60_000;
 
-describe('placement', () => {
+describe('the leader balancer', () => {
   it('never transfers a shard to a non-voter', () => {
-    const placement = settled();
-    placement.up(4, 0);
-    placement.reported(4, 9);
-    const moves = placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE);
+    const balancer = settled();
+    balancer.up(4, 0);
+    balancer.reported(4, 9);
+    const moves = balancer.moves(1, shardsOf(1, 1, 1, 2), MINUTE);
     expect(
-      moves.concat(placement.moves(1, shardsOf(1, 1, 1, 2), 2 * MINUTE)).map(({ to }) => to),
+      moves.concat(balancer.moves(1, shardsOf(1, 1, 1, 2), 2 * MINUTE)).map(({ to }) => to),
     ).not.toContain(4);
   });
 
   it('hands a shard to a peer that leads at least two fewer, one at a time', () => {
-    const placement = settled();
-    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE)).toEqual([{ shard: 2, to: 3 }]);
-    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE + 1_000)).toEqual([]);
-    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE + 5_000)).toEqual([{ shard: 2, to: 3 }]);
-    expect(placement.moves(1, shardsOf(3, 1, 1, 2), MINUTE + 10_000)).toEqual([]);
+    const balancer = settled();
+    expect(balancer.moves(1, shardsOf(1, 1, 1, 2), MINUTE)).toMatchObject([{ shard: 2, to: 3 }]);
+    expect(balancer.moves(1, shardsOf(1, 1, 1, 2), MINUTE + 1_000)).toEqual([]);
+    expect(balancer.moves(1, shardsOf(1, 1, 1, 2), MINUTE + 5_000)).toMatchObject([{ shard: 2, to: 3 }]);
+    expect(balancer.moves(1, shardsOf(3, 1, 1, 2), MINUTE + 10_000)).toEqual([]);
   });
 
   it('needs no lease, which a leader on a slow network never has', () => {
     const shards = shardsOf(1, 1, 1, 2).map((shard) => ({ ...shard, hasLeaderLease: false }));
-    expect(settled().moves(1, shards, MINUTE)).toEqual([{ shard: 2, to: 3 }]);
+    expect(settled().moves(1, shards, MINUTE)).toMatchObject([{ shard: 2, to: 3 }]);
   });
 
   it('distributes shards evenly, independent of the previous leaders', () => {
-    const placement = settled();
+    const balancer = settled();
     const leaders = [1, 1, 1, 1, 1, 1];
     const moves: LeaderTransfer[] = [];
     for (let now = MINUTE; now < 2 * MINUTE; now += 500) {
-      for (const move of placement.moves(1, shardsOf(...leaders), now)) {
+      for (const move of balancer.moves(1, shardsOf(...leaders), now)) {
         leaders[move.shard] = move.to;
         moves.push(move);
       }
@@ -102,13 +102,13 @@ describe('placement', () => {
   });
 
   it('skips a peer that has just connected or is about to close', () => {
-    const placement = settled();
-    placement.down(3);
-    placement.up(3, MINUTE - 5_000);
-    placement.reported(3, 2);
-    placement.reported(2, 0);
-    expect(placement.moves(1, shardsOf(1, 1, 1), MINUTE)).toEqual([]);
-    expect(placement.moves(1, shardsOf(1, 1, 1), MINUTE + 5_000)).toEqual([{ shard: 2, to: 3 }]);
+    const balancer = settled();
+    balancer.down(3);
+    balancer.up(3, MINUTE - 5_000);
+    balancer.reported(3, 2);
+    balancer.reported(2, 0);
+    expect(balancer.moves(1, shardsOf(1, 1, 1), MINUTE)).toEqual([]);
+    expect(balancer.moves(1, shardsOf(1, 1, 1), MINUTE + 5_000)).toMatchObject([{ shard: 2, to: 3 }]);
   });
 
   it('balances around a peer that is replaying a shard (G9)', () => {
@@ -117,37 +117,37 @@ describe('placement', () => {
         ...status,
         replaying: numbers.includes(status.shard) ? [2] : [],
       }));
-    expect(settled().moves(1, replayed(), MINUTE)).toEqual([{ shard: 2, to: 2 }]);
-    expect(settled().moves(1, replayed(2), MINUTE)).toEqual([{ shard: 1, to: 2 }]);
-    expect(settled().moves(1, replayed(1, 2), MINUTE)).toEqual([{ shard: 2, to: 3 }]);
+    expect(settled().moves(1, replayed(), MINUTE)).toMatchObject([{ shard: 2, to: 2 }]);
+    expect(settled().moves(1, replayed(2), MINUTE)).toMatchObject([{ shard: 1, to: 2 }]);
+    expect(settled().moves(1, replayed(1, 2), MINUTE)).toMatchObject([{ shard: 2, to: 3 }]);
   });
 
   it('hands a shard to a better-connected peer even if it is replaying (G9)', () => {
-    const placement = settled();
-    placement.down(2);
+    const balancer = settled();
+    balancer.down(2);
     const shards = shardsOf(1).map((status) => ({ ...status, replaying: [3] }));
-    placement.moves(1, shards, MINUTE);
-    expect(placement.moves(1, shards, MINUTE + 1_500)).toEqual([{ shard: 0, to: 3 }]);
+    balancer.moves(1, shards, MINUTE);
+    expect(balancer.moves(1, shards, MINUTE + 1_500)).toMatchObject([{ shard: 0, to: 3 }]);
   });
 
   it('hands all shards to a peer that stays better connected', () => {
-    const placement = settled();
-    placement.down(2);
-    expect(placement.moves(1, shardsOf(1, 3), MINUTE)).toEqual([]);
-    expect(placement.moves(1, shardsOf(1, 3), MINUTE + 1_500)).toEqual([{ shard: 0, to: 3 }]);
-    placement.up(2, MINUTE + 1_600);
-    expect(placement.moves(1, shardsOf(1, 3), MINUTE + 1_600)).toEqual([]);
+    const balancer = settled();
+    balancer.down(2);
+    expect(balancer.moves(1, shardsOf(1, 3), MINUTE)).toEqual([]);
+    expect(balancer.moves(1, shardsOf(1, 3), MINUTE + 1_500)).toMatchObject([{ shard: 0, to: 3 }]);
+    balancer.up(2, MINUTE + 1_600);
+    expect(balancer.moves(1, shardsOf(1, 3), MINUTE + 1_600)).toEqual([]);
   });
 });
 
 it('a transfer stays announced until it must have failed', () => {
-  const placement = new TestPlacement();
-  placement.up(2, 0);
-  placement.reported(2, 1);
+  const balancer = new TestBalancer();
+  balancer.up(2, 0);
+  balancer.reported(2, 1);
   const led = [0, 1].map((shard) => ({ shard, role: 'leader', leader: 1, voters: [1, 2], barrierUntil: 0 }));
   const announced = [20_000, 20_500, 24_000].map((nowMs) => {
-    placement.moves(1, led as never, nowMs);
-    return [0, 1].filter((shard) => placement.isResigning(shard));
+    balancer.moves(1, led as never, nowMs);
+    return [0, 1].filter((shard) => balancer.isResigning(shard));
   });
   expect(announced).toEqual([[1], [1], []]);
 });

@@ -55,7 +55,7 @@ const TABLES = {
   logRequest: [/^native\/src\/state_machine\//, /const \w+: &\[u8\] = b"(HOLDFAST\.[\w-]+)"/g],
   request: [/^src\//, /['+](HOLDFAST\.[A-Z_]+)/g],
   rdbField: [
-    /snapshot-store\.ts|src\/rdb\/(consistency|scripts|write\/mod)/,
+    /snapshot-(store|fields)\.ts|src\/rdb\/(consistency|scripts|write\/mod)/,
     /(?<!name\()['"](holdfast-[\w-]+)['"]/g,
   ],
   replconf: [/remote\/redis-save\.ts/, /\['(holdfast-[\w-]+)',/g],
