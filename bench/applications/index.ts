@@ -5,7 +5,15 @@ import { leaderboard } from './leaderboard.js';
 import { push } from './push.js';
 import { awaitedJobs, jobQueue } from './queue.js';
 import { gets, mostlyReads } from './reads.js';
-import { expressServer, sessionUpdates, webRequests } from './web.js';
+import {
+  counterReads,
+  counterWrites,
+  draftWrites,
+  expressServer,
+  sessionReads,
+  sessionUpdates,
+  webRequests,
+} from './web.js';
 import { mixedWrites, sets } from './writes.js';
 import { ycsb } from './ycsb.js';
 
@@ -15,6 +23,10 @@ export const APPLICATIONS = {
   expressServer,
   webRequests,
   sessionUpdates,
+  sessionReads,
+  draftWrites,
+  counterReads,
+  counterWrites,
   cart,
   leaderboard,
   push,

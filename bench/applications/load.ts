@@ -25,6 +25,8 @@ export function clockMs(): number {
 export interface FixedRate {
   readonly perSecond: number;
   readonly seconds: number;
+  /** Whether one request arrives in each interval of `1 / perSecond`, so that even a short sample has the stated rate. */
+  readonly isPaced?: boolean;
 }
 
 /** Closed-loop load: `inFlight` callers each send requests back to back until either limit is reached. */
@@ -61,6 +63,13 @@ function* arrivals({ perSecond, seconds }: FixedRate, random: SeededRandom): Ite
   }
 }
 
+/** One arrival at a random time in each interval. */
+function* pacedArrivals({ perSecond, seconds }: FixedRate, random: SeededRandom): Iterable<number> {
+  const startMs = clockMs();
+  for (let interval = 0; interval < perSecond * seconds; interval++)
+    yield startMs + ((interval + fraction(random)) * 1_000) / perSecond;
+}
+
 async function atFixedRate(load: FixedRate, request: Request, random: SeededRandom): Promise<number[]> {
   const latenciesMs: number[] = [];
   const errors: unknown[] = [];
@@ -75,7 +84,8 @@ async function atFixedRate(load: FixedRate, request: Request, random: SeededRand
     pending--;
   };
   let wokenMs: number | undefined;
-  await follow(arrivals(load, random), (plannedMs, nowMs) => {
+  const plan = load.isPaced ? pacedArrivals(load, random) : arrivals(load, random);
+  await follow(plan, (plannedMs, nowMs) => {
     pending++;
     const arrivalMs = Math.min(plannedMs, nowMs);
     // When several requests are due together, only the first runs in the timer callback.

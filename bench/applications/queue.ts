@@ -18,12 +18,16 @@ interface JobData {
 }
 
 /** Returns the queue and a worker that has not been started. */
-async function openQueue(client: Client, work: (data: JobData) => void, concurrency = JOBS_AT_A_TIME) {
+async function openQueue(
+  client: Client,
+  work: (data: JobData) => void,
+  { name = NAME, concurrency = JOBS_AT_A_TIME } = {},
+) {
   const { Queue, Worker } = await import('bullmq');
   const { queueConnection } = dataTypesOf(client);
-  const queue = new Queue<JobData>(NAME, { connection: await queueConnection() });
+  const queue = new Queue<JobData>(name, { connection: await queueConnection() });
   const options = { connection: await queueConnection(), concurrency, autorun: false };
-  const worker = new Worker<JobData>(NAME, async ({ data }) => work(data), options);
+  const worker = new Worker<JobData>(name, async ({ data }) => work(data), options);
   await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
   return { queue, worker };
 }
@@ -55,12 +59,16 @@ export const jobQueue: Application = {
 /** The worker's concurrency in {@link awaitedJobs}. */
 export const AWAITED_AT_A_TIME = 32;
 
-/** Each request adds a job and waits for its `completed` event, so only one process may run this application. */
+/**
+ * Each request adds a job and waits for its `completed` event. Only the worker's process gets that event, so each
+ * process has its own queue.
+ */
 export const awaitedJobs: Application = {
-  async start(client) {
+  async start(client, { index }) {
     const tally = { added: 0, runs: 0 };
     const completions = new EventEmitter();
-    const { queue, worker } = await openQueue(client, () => void tally.runs++, AWAITED_AT_A_TIME);
+    const options = { name: `${NAME}${index}`, concurrency: AWAITED_AT_A_TIME };
+    const { queue, worker } = await openQueue(client, () => void tally.runs++, options);
     void worker.on('completed', ({ data }) => completions.emit(`${data.number}`)).run();
     const request = async (arrivalMs: number): Promise<void> => {
       const number = tally.added++;

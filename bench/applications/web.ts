@@ -31,6 +31,7 @@ const USERS = 100;
 const SESSION_BYTES = 200;
 const TTL_SECONDS = 3_600;
 const CONNECTIONS_MAX = 64;
+const COUNTER = 'page views';
 
 const keyOf = (user: number): string => `session:${user}`;
 
@@ -123,6 +124,64 @@ export const sessionUpdates: Application = {
         const key = keyOf(random.below(USERS));
         checkValue(key, await redis.get(key));
         await redis.set(key, valueFor(key, SESSION_BYTES));
+      },
+    };
+  },
+};
+
+/** Each request reads a session, which nobody writes, through ioredis. */
+export const sessionReads: Application = {
+  prepare: storeSessions,
+  async start(client, place) {
+    const [redis, random] = [await ioredisOf(client), randomFor(place)];
+    return {
+      async request() {
+        const key = keyOf(random.below(USERS));
+        checkValue(key, await redis.get(key));
+      },
+    };
+  },
+};
+
+/** Each request writes a key that nobody reads, through ioredis. */
+export const draftWrites: Application = {
+  async start(client, place) {
+    const [redis, random] = [await ioredisOf(client), randomFor(place)];
+    return {
+      async request() {
+        const key = `draft:${random.below(USERS)}`;
+        await redis.set(key, valueFor(key, SESSION_BYTES));
+      },
+    };
+  },
+};
+
+/** Each request increments the one counter that all processes share, through ioredis. */
+export const counterWrites: Application = {
+  async start(client) {
+    const redis = await ioredisOf(client);
+    const tally = { increments: 0 };
+    const request = async (): Promise<void> => {
+      await redis.incr(COUNTER);
+      tally.increments++;
+    };
+    return { request, tally };
+  },
+  check: async (client, { increments }) =>
+    expectEqual('the counter', await client.countOf(COUNTER), increments),
+};
+
+/** Each request reads the counter of {@link counterWrites}, which must never go back. */
+export const counterReads: Application = {
+  async start(client) {
+    const redis = await ioredisOf(client);
+    let highest = 0;
+    return {
+      async request() {
+        const seen = highest;
+        const count = Number(await redis.get(COUNTER));
+        if (count < seen) throw new Error(`wrong result: the counter went back from ${seen} to ${count}`);
+        highest = Math.max(highest, count);
       },
     };
   },

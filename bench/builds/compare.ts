@@ -17,7 +17,7 @@ const UNTIMED_TURNS = 60;
 const TURN_MS = 2;
 const NS_PER_MS = 1e6;
 
-/** Returns the main module of a checkout. Throws a `RangeError` if it has not been built. */
+/** Returns the main module of a checkout or an unpacked tarball. Throws a `RangeError` if it has not been built. */
 export function entryOf(checkout: string): URL {
   const entry = join(resolve(checkout), 'dist/index.js');
   if (!existsSync(entry)) throw new RangeError(`${entry} does not exist: run "npm ci" in ${checkout}`);

@@ -26,6 +26,7 @@ interface Flags extends Partial<Record<(typeof SIZES)[number], true>> {
   readonly from?: string;
   readonly compare?: string;
   readonly builds?: string;
+  readonly only?: string;
 }
 
 /** Each run has its own directory by default, so that a short run does not replace the result of a long one. */
@@ -47,8 +48,9 @@ function parse(): { names: string[]; flags: Flags } {
     .option('--compare <result>', 'show the changes since an earlier result.json or its directory')
     .option(
       '--builds <checkout>',
-      'take turns with another built checkout, in cluster questions or in "calls [names...]" (default)',
+      'take turns with another built checkout or an unpacked tarball, in cluster questions or in "calls [names...]" (default)',
     )
+    .option('--only <text>', 'in cluster questions, run only the turns whose names contain this text')
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE))
     .parse();
   return { names: command.args, flags: command.opts<Flags>() };
@@ -71,6 +73,7 @@ interface Run {
   readonly questions: readonly Question[];
   readonly size: Size;
   readonly otherBuild: string | undefined;
+  readonly only: string | undefined;
   readonly signal: AbortSignal;
   /**
    * Saves the partial result after each question, so that killing this process loses at most one question.
@@ -78,7 +81,7 @@ interface Run {
   save(result: Result): void;
 }
 
-async function measure({ catalogue, questions, size, otherBuild, signal, save }: Run): Promise<Result> {
+async function measure({ catalogue, questions, size, otherBuild, only, signal, save }: Run): Promise<Result> {
   const machine = observeMachine();
   const start = { date: new Date().toISOString(), size, node: process.version, holdfast: describeCheckout() };
   const answers: Answer[] = [];
@@ -101,6 +104,7 @@ async function measure({ catalogue, questions, size, otherBuild, signal, save }:
       size,
       signal,
       otherBuild,
+      only,
       limitSeconds: slowdown * limitSeconds(question, size),
       onProgress: (step, done) => progress.step(step, done),
       onOutput: (text) => progress.print(text),
@@ -149,7 +153,8 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
   // Ctrl-C also kills tsx's esbuild process, after which no uncached TypeScript module can be imported.
   await loadDrawing();
   const signal = interruption();
-  const result = await measure({ catalogue, questions: selected, size, otherBuild, signal, save });
+  const { only } = flags;
+  const result = await measure({ catalogue, questions: selected, size, otherBuild, only, signal, save });
   await finish(result);
   if (signal.aborted) return signal.reason;
   return result.answers.some(({ failures }) => failures.length > 0) ? EXIT_FAILED : 0;

@@ -1,5 +1,9 @@
-/** The process of one question. Its arguments are the catalogue's URL, the id, the size, the scratch directory and any other build. */
+/**
+ * The process of one question. Its arguments are the catalogue's URL, the id, the size, the scratch directory, any other
+ * build, and the text of `--only`.
+ */
 import { spawn } from 'node:child_process';
+import { withDependencies } from '../builds/dependencies.js';
 import type { Context, Question } from './question.js';
 import type { Figure, Gap, Size } from './result.js';
 
@@ -10,7 +14,7 @@ export type QuestionEvent =
   | { readonly kind: 'missing' | 'failure'; readonly gap: Gap }
   | { readonly kind: 'end' };
 
-const [catalogue = '', id = '', size, scratch = '', otherBuild] = process.argv.slice(2);
+const [catalogue = '', id = '', size, scratch = '', otherBuild, only = ''] = process.argv.slice(2);
 // Set here rather than by the harness, or the TypeScript loader would start with an empty cache.
 process.env.TMPDIR = scratch;
 const controller = new AbortController();
@@ -29,7 +33,8 @@ function fail(name: string, error: unknown): void {
 const context: Context = {
   size: size as Size,
   scratch,
-  otherBuild: otherBuild || undefined,
+  otherBuild: otherBuild ? withDependencies(otherBuild, scratch) : undefined,
+  only,
   signal,
   progress: (step, done) => send({ kind: 'progress', step, done }),
   show: (figure) => send({ kind: 'figure', figure }),

@@ -15,6 +15,8 @@ export interface Context {
   readonly scratch: string;
   /** With `--builds`, the URL of the main module of the build that takes turns with this one. */
   readonly otherBuild: string | undefined;
+  /** With `--only`, the text that the name of a turn must contain. Otherwise it is empty. */
+  readonly only: string;
   /** Aborts on Ctrl-C or a timeout, shortly before the harness kills the processes. */
   readonly signal: AbortSignal;
   /**
@@ -51,5 +53,7 @@ export interface Question {
    * duration plus two minutes. The budget for all questions is 240 s in `quick` and 1,020 s in `default`.
    */
   readonly seconds: Readonly<Partial<Record<Size, number>>>;
+  /** The expected duration in a size that runs the question only if it is named. */
+  readonly secondsIfNamed?: Question['seconds'];
   run(context: Context): Promise<void>;
 }

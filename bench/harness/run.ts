@@ -20,6 +20,7 @@ export interface RunOptions {
   readonly catalogue: URL;
   readonly size: Size;
   readonly otherBuild?: string | undefined;
+  readonly only?: string | undefined;
   /** The timeout after which the question is considered hung. */
   readonly limitSeconds: number;
   readonly signal: AbortSignal;
@@ -131,7 +132,14 @@ export async function runQuestion(question: Question, options: RunOptions): Prom
   const findings = new Findings();
   const scratch = await mkdtemp(join(tmpdir(), 'holdfast-bench-'));
   const child = forkScript(new URL('./question-process.ts', import.meta.url), {
-    args: [options.catalogue.href, question.id, options.size, scratch, options.otherBuild ?? ''],
+    args: [
+      options.catalogue.href,
+      question.id,
+      options.size,
+      scratch,
+      options.otherBuild ?? '',
+      options.only ?? '',
+    ],
     detached: true,
   });
   try {

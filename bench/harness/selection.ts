@@ -20,8 +20,8 @@ export function select(questions: readonly Question[], names: readonly string[],
 }
 
 /** Returns the estimate of the question for `size`, or else the smallest estimate that it has. */
-export function expectedSeconds({ seconds }: Question, size: Size): number {
-  return seconds[size] ?? seconds.quick ?? seconds.default ?? seconds.full ?? 0;
+export function expectedSeconds({ seconds, secondsIfNamed }: Question, size: Size): number {
+  return seconds[size] ?? secondsIfNamed?.[size] ?? seconds.quick ?? seconds.default ?? seconds.full ?? 0;
 }
 
 /** Returns a question's timeout, with headroom for slow machines. */

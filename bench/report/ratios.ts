@@ -1,5 +1,5 @@
 /** A run's closing table: holdfast's values and their ratios to comparable rows. */
-import { BASELINES, type Bar, type Result } from '../harness/result.js';
+import { BASELINES, type Bar, type Figure, type Quantity, type Result } from '../harness/result.js';
 import { median } from '../harness/statistics.js';
 import { isOwn, rivalsOf } from './comparison.js';
 import { formatNumber } from './format.js';
@@ -22,21 +22,40 @@ function describeRatios(own: Bar, rows: readonly Bar[]): string {
 /** The column headers for {@link ratiosIn}. */
 export const RATIO_HEADS = ['', '', '', 'median', 'ratio of medians'];
 
-/** Returns one table row per holdfast bar in the figures that set `summarize`. */
+/** Returns the bars of a figure. Each column of a table counts as bars with one sample. */
+function seriesOf(figure: Figure): { quantity: Quantity; rows: readonly Bar[] }[] {
+  if (figure.kind === 'bars') return [figure];
+  if (figure.kind !== 'table') return [];
+  return figure.columns.map((quantity, at) => ({
+    quantity,
+    rows: figure.rows.flatMap(({ cells, ...row }) => {
+      const cell = cells[at];
+      return typeof cell === 'number' ? [{ ...row, samples: [cell] }] : [];
+    }),
+  }));
+}
+
+const hasOtherBuild = (own: Bar, rows: readonly Bar[]): boolean =>
+  rows.some(
+    ({ system, group }) => group === own.group && system.name === BASELINES['other build'](own.system.name),
+  );
+
+/** Returns one table row per holdfast value whose figure sets `summarize`, or that the other build has too. */
 export function ratiosIn({ answers }: Result): string[][] {
   return answers.flatMap(({ id, figures }) =>
     figures.flatMap((figure) => {
-      if (figure.kind !== 'bars' || !figure.summarize) return [];
-      const { rows, quantity } = figure;
-      return rows
-        .filter(isOwn)
-        .map((own) => [
-          id,
-          own.group ?? quantity.name,
-          own.system.name,
-          `${formatNumber(median(own.samples))} ${quantity.unit}`,
-          describeRatios(own, rows),
-        ]);
+      const isSummarized = figure.kind === 'bars' && figure.summarize;
+      return seriesOf(figure).flatMap(({ quantity, rows }) =>
+        rows
+          .filter((own) => isOwn(own) && (isSummarized || hasOtherBuild(own, rows)))
+          .map((own) => [
+            id,
+            [own.group, quantity.name].filter(Boolean).join(': '),
+            own.system.name,
+            `${formatNumber(median(own.samples))} ${quantity.unit}`,
+            describeRatios(own, rows),
+          ]),
+      );
     }),
   );
 }

@@ -56,5 +56,8 @@ export const SYNCED_PAIR: readonly ContenderName[] = ['holdfastOnDisk', 'redisOn
 /** One machine that syncs each write. */
 export const SINGLE_PAIR: readonly ContenderName[] = ['singleHoldfastOnDisk', 'singleRedisOnDisk'];
 
+/** One machine that syncs once a second. */
+export const EVERYSEC_PAIR: readonly ContenderName[] = ['singleHoldfastEverysec', 'singleRedisEverysec'];
+
 /** The two systems of a short run. */
 export const MAIN_PAIR: readonly ContenderName[] = ['holdfast', 'redis'];

@@ -1,4 +1,4 @@
-/** Reads other processes' CPU time, system calls and memory from Linux's `/proc`. */
+/** Reads other processes' CPU time, wake-ups, system calls and memory from Linux's `/proc`. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 /** Whether this computer reports the CPU time of each thread. */
@@ -13,18 +13,30 @@ function read(path: string): string {
   }
 }
 
+/** Starts watching a counter in the file `name` of each thread of `pids`. A thread that exits takes its count with it. */
+function watchThreads(
+  pids: readonly number[],
+  name: string,
+  parse: (text: string) => number,
+): () => number | null {
+  if (!HAS_USAGE) return () => null;
+  const files = () =>
+    pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}/${name}`));
+  const count = (file: string) => parse(read(file)) || 0;
+  const before = new Map(files().map((file) => [file, count(file)]));
+  return () => files().reduce((sum, file) => sum + Math.max(0, count(file) - (before.get(file) ?? 0)), 0);
+}
+
 /**
  * Starts measuring CPU time across all threads of `pids`, and returns a function that gives the milliseconds
  * used so far. Uses `schedstat`, which counts nanoseconds, because per-process totals count 10 ms ticks.
  */
-export function watchCpu(pids: readonly number[]): () => number | null {
-  if (!HAS_USAGE) return () => null;
-  const files = () =>
-    pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}/schedstat`));
-  const ms = (file: string) => (Number.parseInt(read(file), 10) || 0) / 1e6;
-  const before = new Map(files().map((file) => [file, ms(file)]));
-  return () => files().reduce((sum, file) => sum + Math.max(0, ms(file) - (before.get(file) ?? 0)), 0);
-}
+export const watchCpu = (pids: readonly number[]): (() => number | null) =>
+  watchThreads(pids, 'schedstat', (text) => Number.parseInt(text, 10) / 1e6);
+
+/** Like {@link watchCpu}, for voluntary context switches. A process's own `status` counts only its main thread. */
+export const watchWakeUps = (pids: readonly number[]): (() => number | null) =>
+  watchThreads(pids, 'status', (text) => Number(/^voluntary_ctxt_switches:\s*(\d+)/m.exec(text)?.[1]));
 
 /**
  * Starts counting `write` and `writev` calls in `pids`, for sockets, files and thread wakeups. Linux does not

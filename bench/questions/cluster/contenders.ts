@@ -3,7 +3,7 @@ import type { Context } from '../../harness/question.js';
 import { BASELINES } from '../../harness/result.js';
 import type { Contender } from '../../systems/contender.js';
 import { Deployment } from '../../systems/deployment.js';
-import { CONTENDERS, type ContenderName } from '../../systems/index.js';
+import { CONTENDERS, type ContenderName, EVERYSEC_PAIR, SINGLE_PAIR } from '../../systems/index.js';
 import type { Needs } from '../../systems/site.js';
 
 /** Returns the name of a system in messages. */
@@ -41,8 +41,13 @@ export interface Turn {
   readonly needs?: Needs;
   /** Distinguishes the turns of one system in messages. */
   readonly label?: string;
+  /** Whether the turn runs only in the first round, to save time. */
+  readonly runsOnce?: boolean;
   measure(deployment: Deployment): Promise<void>;
 }
+
+const nameOfTurn = ({ contender, label }: Turn): string =>
+  label === undefined ? nameOf(contender) : `${nameOf(contender)}, ${label}`;
 
 /**
  * Runs the turns sequentially, so that systems don't compete for CPU. With several `rounds`, the systems are
@@ -50,9 +55,14 @@ export interface Turn {
  */
 export async function takeTurns(context: Context, turns: readonly Turn[], rounds = 1): Promise<void> {
   const length = Math.max(rounds, context.otherBuild === undefined ? 1 : 2);
-  const all = Array.from({ length }, () => turns).flat();
-  for (const [at, { contender, needs, label, measure }] of all.entries()) {
-    const name = label === undefined ? nameOf(contender) : `${nameOf(contender)}, ${label}`;
+  const selected = turns.filter((turn) => nameOfTurn(turn).includes(context.only));
+  if (selected.length === 0 && turns.length > 0)
+    context.missing(`--only "${context.only}"`, `matches none of: ${turns.map(nameOfTurn).join('; ')}`);
+  const repeated = selected.filter(({ runsOnce }) => !runsOnce);
+  const all = Array.from({ length }, (_, round) => (round === 0 ? selected : repeated)).flat();
+  for (const [at, turn] of all.entries()) {
+    const { contender, needs, measure } = turn;
+    const name = nameOfTurn(turn);
     context.progress(name, at / all.length);
     await context.attempt(name, async () => {
       await using deployment = await Deployment.start(contender, context.scratch, needs);
@@ -69,5 +79,39 @@ export function measureEach(
   rounds = 1,
 ): Promise<void> {
   const turns = available(context, names).map((contender) => ({ ...turn, contender }));
+  return takeTurns(context, turns, rounds);
+}
+
+/** The systems to compare, by the number of application processes. */
+export type Setups = Readonly<Record<number, readonly ContenderName[]>>;
+
+const BOTH_POLICIES = [...SINGLE_PAIR, ...EVERYSEC_PAIR];
+
+/** One process and four workers on one directory, with both `fsync` policies. */
+export const WORKERS: Setups = { 1: BOTH_POLICIES, 4: BOTH_POLICIES };
+
+/** The part of {@link WORKERS} that a smoke test needs. */
+export const FEW_WORKERS: Setups = { 1: EVERYSEC_PAIR, 4: ['singleHoldfastOnDisk'] };
+
+/** Returns a string such as "4 processes". */
+export const processesOf = (count: number): string => (count === 1 ? '1 process' : `${count} processes`);
+
+/** Gives each setup a turn. Only the systems that sync each write, which is the default, repeat theirs. */
+export function measureSetups(
+  context: Context,
+  setups: Setups,
+  measure: Turn['measure'],
+  rounds = 1,
+): Promise<void> {
+  const turns = Object.entries(setups).flatMap(([processes, names]) => {
+    const machines = Number(processes);
+    return available(context, names).map((contender) => ({
+      contender,
+      needs: { machines },
+      label: processesOf(machines),
+      runsOnce: contender.describe(machines).persistence !== 'always',
+      measure,
+    }));
+  });
   return takeTurns(context, turns, rounds);
 }

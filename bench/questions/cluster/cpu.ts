@@ -1,69 +1,105 @@
-/** Benchmarks CPU usage at the load of a typical service, and when that load has stopped. */
+/** Benchmarks CPU usage and wake-ups at the load of a typical service, and when that load has stopped. */
+import type { ApplicationName } from '../../applications/index.js';
 import type { Context, Question } from '../../harness/question.js';
-import type { Size } from '../../harness/result.js';
+import type { Size, System } from '../../harness/result.js';
 import type { Deployment } from '../../systems/deployment.js';
-import { type ContenderName, SINGLE_PAIR, SYNCED_PAIR } from '../../systems/index.js';
+import { SINGLE_PAIR, SYNCED_PAIR } from '../../systems/index.js';
 import { anonymousMb, HAS_USAGE } from '../../systems/usage.js';
-import { available, takeTurns } from './contenders.js';
-import { bars, cost } from './figures.js';
-import { sampleCores } from './measure-writes.js';
+import { FEW_WORKERS, measureSetups, processesOf, type Setups, WORKERS } from './contenders.js';
+import { bars, cost, table } from './figures.js';
+import { sampleUsage, type Usage, WAKE_UPS } from './measure-writes.js';
 import { Workload } from './workload.js';
 
-/** The rate of all processes together. */
-const PER_SECOND = 100;
-/** Arrivals are random, so schedule the load this much longer to make it outlast the sampling. */
-const MARGIN = 1.1;
+/** A light load. */
+interface Trickle {
+  readonly application: ApplicationName;
+  /** The rate of all processes together. */
+  readonly perSecond: number;
+  readonly things: string;
+}
 
-/** Samples span whole periods of the one-second timers. The warm-up has the same low rate, so V8 optimizes little. */
+const REQUESTS: Trickle = { application: 'sessionUpdates', perSecond: 100, things: 'requests' };
+const JOBS: Trickle = { application: 'jobQueue', perSecond: 20, things: 'jobs' };
+
+/** The load is scheduled this much longer, so that it outlasts the sampling. */
+const MARGIN = 1.05;
+
+/**
+ * Samples span whole periods of the one-second timers. The warm-up has the same low rate, so V8 optimizes little.
+ * The rest must outlast the 5 s for which a read lease is renewed after the last read.
+ */
 const USUAL_PLAN = { warmUpSeconds: 15, restSeconds: 8, seconds: 1, samples: 5 };
 const PLANS: Readonly<Record<Size, typeof USUAL_PLAN>> = {
   tiny: { warmUpSeconds: 0.1, restSeconds: 0.1, seconds: 0.1, samples: 1 },
-  quick: { warmUpSeconds: 5, restSeconds: 3, seconds: 1, samples: 3 },
+  quick: { warmUpSeconds: 2, restSeconds: 6.5, seconds: 1, samples: 2 },
   default: USUAL_PLAN,
   full: USUAL_PLAN,
 };
 
+const ALL_WORKERS: Setups = { ...WORKERS, 2: SINGLE_PAIR, 4: [...(WORKERS[4] ?? []), 'servedHoldfast'] };
+const WORKER_SETUPS: Readonly<Record<Size, Setups>> = {
+  tiny: { ...FEW_WORKERS, 2: ['servedHoldfast'] },
+  quick: WORKERS,
+  default: ALL_WORKERS,
+  full: ALL_WORKERS,
+};
+
 const METHOD =
-  `Together they receive ${PER_SECOND} requests per second at random intervals, and then sit idle. Each request is a GET and ` +
-  'a synced SET through ioredis. CPU time and memory are summed across all application processes and servers.';
+  `Together they receive ${REQUESTS.perSecond} requests per second at random intervals, and then sit idle. Each request is ` +
+  'a GET and a SET through ioredis. CPU time, wake-ups and memory are summed across all application processes and servers.';
 
-/** The systems to compare, by the number of application processes. */
-type Setups = Readonly<Record<number, readonly ContenderName[]>>;
+/** Returns a function that adds the samples of one load, or those of idle processes. */
+function usageFigures(context: Context) {
+  const quantity = cost('CPU time', '% of a core');
+  const addCpu = bars(context, { id: 'cpu', title: 'Total CPU usage', quantity, summarize: true });
+  const addWakeUps = table(context, {
+    id: 'wake-ups',
+    title: 'Wake-ups, across all processes',
+    note: `${WAKE_UPS} Those of timers count towards the operations.`,
+    columns: [cost('wake-ups per operation'), cost('wake-ups per second when idle')],
+  });
+  return (system: System, label: string, usages: readonly Usage[], load?: Trickle): void => {
+    const group = `${label}, ${load === undefined ? 'idle' : `${load.perSecond} ${load.things}/s`}`;
+    for (const { cores, wakeUpsPerSecond } of usages) {
+      addCpu(system, group, 100 * cores);
+      const cells = load === undefined ? [null, wakeUpsPerSecond] : [wakeUpsPerSecond / load.perSecond, null];
+      addWakeUps(system, group, cells);
+    }
+  };
+}
 
-const labelOf = (processes: number): string => (processes === 1 ? '1 process' : `${processes} processes`);
+async function sampleLoad(context: Context, deployment: Deployment, load: Trickle): Promise<Usage[]> {
+  const plan = PLANS[context.size];
+  const seconds = MARGIN * (plan.warmUpSeconds + plan.samples * plan.seconds);
+  const perSecond = load.perSecond / deployment.site.names.length;
+  const workload = await Workload.start(deployment, load.application);
+  const [usages] = await Promise.all([
+    sampleUsage(deployment, plan, plan.warmUpSeconds),
+    workload.run({ perSecond, seconds, isPaced: true }),
+  ]);
+  await workload.check();
+  return usages;
+}
 
-async function measureCpu(context: Context, setups: Setups) {
+async function measureCpu(context: Context, setups: Setups, lastLoad?: Trickle) {
   if (!HAS_USAGE) return context.missing('CPU time', 'requires /proc (Linux only)');
   const plan = PLANS[context.size];
-  const quantity = cost('CPU time', '% of a core');
-  const add = bars(context, { id: 'cpu', title: 'Total CPU usage', quantity, summarize: true });
+  const add = usageFigures(context);
   const addMemory = bars(context, {
     id: 'memory',
     title: 'Total memory, with almost no data',
     quantity: cost('anonymous memory', 'MB'),
     summarize: true,
   });
-  const seconds = MARGIN * (plan.warmUpSeconds + plan.samples * plan.seconds);
-  const measure = async (deployment: Deployment): Promise<void> => {
+  await measureSetups(context, setups, async (deployment) => {
     const { system, site, pids } = deployment;
-    const processes = site.names.length;
-    const workload = await Workload.start(deployment, 'sessionUpdates');
-    const [loaded] = await Promise.all([
-      sampleCores(deployment, plan, plan.warmUpSeconds),
-      workload.run({ perSecond: PER_SECOND / processes, seconds }),
-    ]);
-    const idle = await sampleCores(deployment, plan, plan.restSeconds);
-    const label = labelOf(processes);
-    add(system, `${label}, ${PER_SECOND} requests/s`, ...loaded.map((cores) => 100 * cores));
-    add(system, `${label}, idle`, ...idle.map((cores) => 100 * cores));
+    const label = processesOf(site.names.length);
+    add(system, label, await sampleLoad(context, deployment, REQUESTS), REQUESTS);
+    add(system, label, await sampleUsage(deployment, plan, plan.restSeconds));
     addMemory(system, label, anonymousMb(pids) ?? Number.NaN);
-  };
-  const turns = Object.entries(setups).flatMap(([processes, names]) => {
-    const machines = Number(processes);
-    const turn = { needs: { machines }, label: labelOf(machines), measure };
-    return available(context, names).map((contender) => ({ ...turn, contender }));
+    // BullMQ comes last. Its idle workers poll, and its code would count as the store's memory.
+    if (lastLoad !== undefined) add(system, label, await sampleLoad(context, deployment, lastLoad), lastLoad);
   });
-  await takeTurns(context, turns);
 }
 
 /** The name `cpu` selects both questions. */
@@ -71,10 +107,12 @@ export const cpuQuestions: readonly Question[] = [
   {
     id: 'cpu-workers',
     title: 'How much CPU and memory do workers on one directory use?',
-    method: `One, two or four processes share a directory, or one server. ${METHOD}`,
-    seconds: { full: 265 },
-    run: (context) =>
-      measureCpu(context, { 1: SINGLE_PAIR, 2: SINGLE_PAIR, 4: [...SINGLE_PAIR, 'servedHoldfast'] }),
+    method:
+      `One, two or four processes share a directory, or one server. ${METHOD} Finally, they add ${JOBS.perSecond} no-op ` +
+      'jobs per second to one BullMQ queue, for which each process has a worker.',
+    seconds: { full: 630 },
+    secondsIfNamed: { quick: 150 },
+    run: (context) => measureCpu(context, WORKER_SETUPS[context.size], JOBS),
   },
   {
     id: 'cpu-peers',

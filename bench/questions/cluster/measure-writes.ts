@@ -4,7 +4,7 @@ import { clockMs } from '../../applications/load.js';
 import type { Context } from '../../harness/question.js';
 import type { Size, System } from '../../harness/result.js';
 import type { Deployment } from '../../systems/deployment.js';
-import { watchCpu } from '../../systems/usage.js';
+import { watchCpu, watchWakeUps } from '../../systems/usage.js';
 import { cost, table } from './figures.js';
 import { type Phase, perRequest, requestsIn, type Workload } from './workload.js';
 
@@ -38,6 +38,10 @@ export const DURATIONS: Readonly<Record<Size, Durations>> = {
 /** How often the systems alternate in a question whose result is the ratio between them. */
 export const ROUNDS: Readonly<Record<Size, number>> = { tiny: 1, quick: 1, default: 2, full: 2 };
 
+/** Defines the unit for the notes of figures. */
+export const WAKE_UPS =
+  'Wake-ups are the voluntary context switches of all threads, including those of servers.';
+
 /** Calls `run` once as a warm-up, and returns the results of the calls that follow. */
 export async function warmSamples<T>(context: Context, run: (seconds: number) => Promise<T>): Promise<T[]> {
   const { warmUpSeconds, seconds, samples } = DURATIONS[context.size];
@@ -56,21 +60,28 @@ export async function warmUpEntries(context: Context, workload: Workload): Promi
   return requestsIn([await workload.run({ inFlight: 1, requests: WARM_UP_WRITES, seconds })]);
 }
 
-/** Samples the total number of cores in use, after waiting for `settleSeconds`. */
-export async function sampleCores(
+/** What all processes of a deployment use together. */
+export interface Usage {
+  readonly cores: number;
+  readonly wakeUpsPerSecond: number;
+}
+
+/** Samples the usage, after waiting for `settleSeconds`. */
+export async function sampleUsage(
   { pids }: Deployment,
   { seconds, samples }: Pick<Durations, 'seconds' | 'samples'>,
   settleSeconds = seconds,
-): Promise<number[]> {
-  const cores: number[] = [];
+): Promise<Usage[]> {
+  const usages: Usage[] = [];
   // V8's JIT and garbage collector stay busy for a moment after startup or load.
   await sleep(1_000 * settleSeconds);
-  while (cores.length < samples) {
-    const [cpuMs, startMs] = [watchCpu(pids), clockMs()];
+  while (usages.length < samples) {
+    const [cpuMs, wakeUps, startMs] = [watchCpu(pids), watchWakeUps(pids), clockMs()];
     await sleep(1_000 * seconds);
-    cores.push((cpuMs() ?? Number.NaN) / (clockMs() - startMs));
+    const perMs = (used: number | null) => (used ?? Number.NaN) / (clockMs() - startMs);
+    usages.push({ cores: perMs(cpuMs()), wakeUpsPerSecond: 1_000 * perMs(wakeUps()) });
   }
-  return cores;
+  return usages;
 }
 
 /** Returns a function that adds a row to the table of what a write costs. */
@@ -79,16 +90,19 @@ export function writeCosts(context: Context) {
     id: 'costs',
     title: 'Cost per request, across all processes',
     note:
+      `${WAKE_UPS} ` +
       'Write syscalls are write and writev, on both sockets and files. The Linux counter excludes send, which holdfast uses ' +
       'to wake its worker and then the caller. That adds two syscalls per batch, even a batch of one write.',
     columns: [
       cost('CPU time per request', 'µs'),
+      cost('wake-ups per request'),
       cost('write syscalls per request'),
       { name: 'requests per log entry', unit: '', better: 'higher' },
     ],
   });
   return (system: System, group: string | undefined, phases: readonly Phase[]): void => {
     const [cpuMs, entries] = [perRequest(phases, 'cpuMs'), perRequest(phases, 'entries')];
-    add(system, group, [cpuMs && 1_000 * cpuMs, perRequest(phases, 'writeCalls'), entries && 1 / entries]);
+    const counts = [perRequest(phases, 'wakeUps'), perRequest(phases, 'writeCalls')];
+    add(system, group, [cpuMs && 1_000 * cpuMs, ...counts, entries && 1 / entries]);
   };
 }

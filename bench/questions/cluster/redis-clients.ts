@@ -1,16 +1,13 @@
-/** Benchmarks programs written for Redis: redis-benchmark against the RESP server, BullMQ and other ioredis code. */
+/** Benchmarks programs written for Redis: redis-benchmark against the RESP server, and BullMQ. */
 
 import { toolOf } from '../../../test/support/redis.js';
-import type { ApplicationName } from '../../applications/index.js';
-import { AWAITED_AT_A_TIME, JOBS_AT_A_TIME } from '../../applications/queue.js';
-import type { Context, Question } from '../../harness/question.js';
+import { JOBS_AT_A_TIME } from '../../applications/queue.js';
+import type { Question } from '../../harness/question.js';
 import type { Size } from '../../harness/result.js';
 import type { Deployment } from '../../systems/deployment.js';
-import { type ContenderName, MAIN_PAIR, SINGLE_PAIR, SYNCED_PAIR } from '../../systems/index.js';
+import { type ContenderName, MAIN_PAIR, SYNCED_PAIR } from '../../systems/index.js';
 import { measureEach } from './contenders.js';
 import { bars, rate } from './figures.js';
-import { ROUNDS, warmSamples, writeCosts } from './measure-writes.js';
-import { totalRate, Workload } from './workload.js';
 
 const KEYS = 10_000;
 const PIPELINE = 16;
@@ -150,46 +147,3 @@ export const queueThroughput: Question = {
     await measureEach(context, contenders, { measure });
   },
 };
-
-/** Many callers run first, because they warm up the code sooner. */
-const CALLERS = { '32 callers': 32, '1 caller': 1 };
-const ONE_PROCESS =
-  'One process uses ioredis, on a store with dir or on a local Redis server. Both sync each write.';
-
-function measureOneProcess(context: Context, application: ApplicationName, things: string): Promise<void> {
-  const addRate = bars(context, {
-    id: 'total',
-    title: 'Throughput',
-    quantity: rate(things),
-    summarize: true,
-  });
-  const addCosts = writeCosts(context);
-  const measure = async (deployment: Deployment): Promise<void> => {
-    const workload = await Workload.start(deployment, application);
-    for (const [group, inFlight] of Object.entries(CALLERS)) {
-      const phases = await warmSamples(context, (seconds) => workload.run({ inFlight, seconds }));
-      await workload.check();
-      addRate(deployment.system, group, ...phases.map(totalRate));
-      addCosts(deployment.system, group, phases);
-    }
-  };
-  return measureEach(context, SINGLE_PAIR, { needs: { machines: 1 }, measure }, ROUNDS[context.size]);
-}
-
-/** Unchanged ioredis code without replication. The name `ioredis` selects both questions. */
-export const ioredisQuestions: readonly Question[] = [
-  {
-    id: 'ioredis-web',
-    title: 'How fast are a rate limiter and sessions in a single process?',
-    method: `${ONE_PROCESS} A request awaits the script of rate-limiter-flexible, a GET and an EXPIRE.`,
-    seconds: { full: 68 },
-    run: (context) => measureOneProcess(context, 'webRequests', 'requests'),
-  },
-  {
-    id: 'ioredis-bullmq',
-    title: 'How fast is BullMQ in a single process?',
-    method: `${ONE_PROCESS} Each caller adds a no-op job and waits until it is completed. The worker's concurrency is ${AWAITED_AT_A_TIME}.`,
-    seconds: { full: 68 },
-    run: (context) => measureOneProcess(context, 'awaitedJobs', 'jobs'),
-  },
-];

@@ -6,7 +6,7 @@ import type { ApplicationName } from '../../applications/index.js';
 import { clockMs, type Load } from '../../applications/load.js';
 import { quantile } from '../../harness/statistics.js';
 import type { ApplicationProcess, Deployment } from '../../systems/deployment.js';
-import { watchCpu, watchWriteCalls } from '../../systems/usage.js';
+import { watchCpu, watchWakeUps, watchWriteCalls } from '../../systems/usage.js';
 
 const DELIVERY_POLL_MS = 5;
 /**
@@ -28,6 +28,8 @@ export interface Phase {
   readonly shares: readonly Share[];
   /** The CPU time of all application processes and servers, or null if this computer does not report it. */
   readonly cpuMs: number | null;
+  /** The voluntary context switches of their threads, or null if this computer does not report them. */
+  readonly wakeUps: number | null;
   /** The `write` system calls of the same processes, or null if this computer does not report them. */
   readonly writeCalls: number | null;
   /** The log entries that all shards have committed, or null for a rival. */
@@ -58,7 +60,7 @@ export const requestsIn = (phases: readonly Phase[]): number =>
 /** Returns a per-request cost summed over all processes, or null if it was not measured. */
 export function perRequest(
   phases: readonly Phase[],
-  cost: 'cpuMs' | 'writeCalls' | 'entries',
+  cost: 'cpuMs' | 'wakeUps' | 'writeCalls' | 'entries',
 ): number | null {
   if (phases.some((phase) => phase[cost] === null)) return null;
   return sum(phases.map((phase) => phase[cost] ?? 0)) / requestsIn(phases);
@@ -106,10 +108,10 @@ export class Workload {
     const observer = this.#deployment.application(machine ?? names[0] ?? '');
     const entriesBefore = await observer.call('entries');
     const { pids } = this.#deployment;
-    const [cpuMs, writeCalls] = [watchCpu(pids), watchWriteCalls(pids)];
+    const [cpuMs, wakeUps, writeCalls] = [watchCpu(pids), watchWakeUps(pids), watchWriteCalls(pids)];
     const runs = await Promise.all(callers.map((caller) => caller.call('run', this.#name, load)));
     const deliveredMs = await this.#untilDelivered();
-    const used = { cpuMs: cpuMs(), writeCalls: writeCalls() };
+    const used = { cpuMs: cpuMs(), wakeUps: wakeUps(), writeCalls: writeCalls() };
     const entriesAfter = await observer.call('entries');
     const entries = entriesBefore === null || entriesAfter === null ? null : entriesAfter - entriesBefore;
     const shares = runs.map(async ({ startMs, endMs, latenciesMs }, at) => ({

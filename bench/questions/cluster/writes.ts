@@ -9,7 +9,7 @@ import {
   DURATIONS,
   MANY_CALLERS,
   ROUNDS,
-  sampleCores,
+  sampleUsage,
   warmSamples,
   warmUpEntries,
   writeCosts,
@@ -200,11 +200,11 @@ export const shardedWrites: Question = {
           const phases = await warmSamples(context, (seconds) =>
             workload.run({ inFlight: MANY_CALLERS, seconds }),
           );
-          const cores = await sampleCores(deployment, DURATIONS[context.size]);
+          const idle = await sampleUsage(deployment, DURATIONS[context.size]);
           await workload.check();
           for (const group of groups) {
             addTotal(deployment.system, group, ...phases.map(totalRate));
-            addIdle(deployment.system, group, ...cores);
+            addIdle(deployment.system, group, ...idle.map(({ cores }) => cores));
           }
           addCosts(deployment.system, undefined, phases);
         },

@@ -1,5 +1,7 @@
 /** The parts of the cluster questions that could make a system look better than it is. */
+import { once } from 'node:events';
 import { tmpdir } from 'node:os';
+import { Worker } from 'node:worker_threads';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Application, Instance } from '../../../bench/applications/application.js';
 import { APPLICATIONS } from '../../../bench/applications/index.js';
@@ -11,6 +13,7 @@ import type { Client, DataTypes } from '../../../bench/systems/clients/client.js
 import { openPeer } from '../../../bench/systems/clients/holdfast.js';
 import { CONTENDERS, USUAL } from '../../../bench/systems/index.js';
 import { Site } from '../../../bench/systems/site.js';
+import { watchWakeUps } from '../../../bench/systems/usage.js';
 import { SeededRandom } from '../../support/random.js';
 
 const write = (key: string, sentMs: number, acknowledgedMs?: number): Journal => [
@@ -79,6 +82,21 @@ test('only the baseline of write-encrypted has peers without a secret', async ()
   expect(unencrypted).toEqual(['holdfastWithoutSecret']);
 });
 
+test.runIf(process.platform === 'linux')(
+  'wake-ups include those of threads other than the main one',
+  async () => {
+    const naps = 200;
+    const code = `
+    for (let nap = 0; nap < ${naps}; nap++) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
+    require('node:worker_threads').parentPort.on('message', () => {}).postMessage('done');`;
+    const wakeUps = watchWakeUps([process.pid]);
+    const worker = new Worker(code, { eval: true });
+    onTestFinished(async () => void (await worker.terminate()));
+    await once(worker, 'message');
+    expect(wakeUps()).toBeGreaterThan(naps / 2);
+  },
+);
+
 describe('the load', () => {
   test('counts the waiting of requests that arrive during a stall', async () => {
     const stallMs = 200;
@@ -105,6 +123,15 @@ describe('the load', () => {
     expect(await runLoad(load, request, new SeededRandom(1))).toHaveLength(20);
   });
 
+  test('has one request in each interval if it is paced', async () => {
+    const arrivalsMs: number[] = [];
+    const load = { perSecond: 1_000, seconds: 0.1, isPaced: true };
+    await runLoad(load, async (atMs) => void arrivalsMs.push(atMs), new SeededRandom(1));
+    const offsetsMs = arrivalsMs.sort((a, b) => a - b).map((atMs, at) => atMs - at);
+    expect(offsetsMs).toHaveLength(100);
+    expect(Math.max(...offsetsMs) - Math.min(...offsetsMs)).toBeLessThan(1 + EARLY_MS);
+  });
+
   test('fails if a request fails', async () => {
     const load = runLoad(
       { perSecond: 1_000, seconds: 0.005 },
@@ -123,6 +150,7 @@ describe('the load', () => {
     const phase: Phase = {
       shares: [share(900, 1, 1, 1, 1, 1), share(100, 4, 5, 6)],
       cpuMs: 0,
+      wakeUps: 0,
       writeCalls: 0,
       entries: 0,
     };
@@ -138,6 +166,7 @@ describe('the check of an application', () => {
     leaderboard: (client: Client) => commandsOf(client)?.zincrby('leaderboard', 1, 'player:0'),
     mixedWrites: (client: Client) => commandsOf(client)?.hincrby('points:0', '0', 1),
     webRequests: (client: Client) => client.count('limit:0'),
+    counterWrites: (client: Client) => client.count('page views'),
     push: (client: Client) => commandsOf(client)?.publish('messages', '{"number":1,"arrivalMs":0}'),
   };
 

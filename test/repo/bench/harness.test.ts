@@ -172,6 +172,7 @@ test.runIf(IS_LONG)('`stalls` measures each operation through both APIs, and no 
 
 test.runIf(IS_LONG)(
   'the questions about deployments end with a figure for holdfast in each row',
+  { timeout: 300_000 },
   async () => {
     const names = ['cpu', 'ioredis', 'write-encrypted', 'dir', 'start'];
     const run = start(SUITE, '--tiny', ...names);
@@ -187,17 +188,19 @@ test.runIf(IS_LONG)('--builds runs the code of the other checkout, and only in i
   const checkout = mkdtempSync(join(tmpdir(), 'bench-checkout-'));
   onTestFinished(() => rmSync(checkout, { recursive: true }));
   mkdirSync(join(checkout, 'dist'));
+  // Like an unpacked tarball, the build has dependencies but no node_modules.
   writeFileSync(
     join(checkout, 'dist/index.js'),
-    "exports.open = () => { throw new Error('a broken build'); };",
+    "require('piscina'); exports.open = () => { throw new Error('a broken build'); };",
   );
-  const run = start(SUITE, '--tiny', 'ioredis-web', '--builds', checkout);
+  const run = start(SUITE, '--tiny', 'ioredis-web', '--builds', checkout, '--only', '4 processes');
   expect(await run.code).toBe(1);
   const [answer] = run.result().answers;
   expect(answer?.failures).toEqual([
     { name: expect.stringContaining('other build'), reason: 'connect: a broken build' },
   ]);
   expect(answer?.figures[0]?.rows[0]).toHaveProperty('samples.length', 2);
+  expect(run.files()).toEqual([]);
 });
 
 test.runIf(IS_LONG)('the Express server passes its checks on each system', async () => {

@@ -14,6 +14,7 @@ import { documentOf } from '../../../bench/report/document.js';
 import { readResult, writeReport } from '../../../bench/report/files.js';
 import { formatNumber } from '../../../bench/report/format.js';
 import { OVERVIEW_TITLE } from '../../../bench/report/overview.js';
+import { ratiosIn } from '../../../bench/report/ratios.js';
 import { closingText } from '../../../bench/report/text.js';
 import { bars, resultOf, system } from './fixtures/results.js';
 
@@ -162,7 +163,22 @@ test('a run ends with the ratios to the rivals of the same persistence, and to i
   expect(text).toMatch(/memory +2 ms +2× Redis$/m);
   expect(text).toMatch(/always +8 ms +0.5× Redis, 0.8× SQLite, 2× without secret, 0.4× other build$/m);
   expect(text).toMatch(/always +20 ms .* 2× SQLite, 4× without secret$/m);
-  expect(closingText(resultOf(figure))).not.toContain('Ratios');
+  expect(closingText(resultOf({ ...figure, rows: rows.slice(0, 4) }))).not.toContain('Ratios');
+});
+
+test('every bar and cell that both builds have gets a ratio', () => {
+  const rows = [
+    { system: system('holdfast'), cells: [10, null] },
+    { system: system('holdfast (other build)'), cells: [40, 1] },
+    { system: system('Redis'), cells: [5, 1] },
+  ];
+  const columns = ['wake-ups', 'entries'].map((name) => ({ name, unit: '' }));
+  const pauses = bars({ holdfast: [3], 'holdfast (other build)': [2] });
+  const ratios = ratiosIn(resultOf(pauses, { kind: 'table', id: 'costs', title: '', columns, rows }));
+  expect(ratios.map((row) => [row[1], row.at(-1)])).toEqual([
+    [pauses.quantity.name, '1.5× other build'],
+    ['wake-ups', '2× Redis, 0.25× other build'],
+  ]);
 });
 
 test('the addon that stores nothing is never the best rival', () => {

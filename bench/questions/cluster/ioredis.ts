@@ -1,0 +1,161 @@
+/** Benchmarks unchanged ioredis code on one machine: workers on one directory, or clients of one Redis server. */
+import type { ApplicationName } from '../../applications/index.js';
+import type { Load } from '../../applications/load.js';
+import { AWAITED_AT_A_TIME } from '../../applications/queue.js';
+import type { Context, Question } from '../../harness/question.js';
+import type { Size } from '../../harness/result.js';
+import type { Deployment } from '../../systems/deployment.js';
+import { SINGLE_PAIR } from '../../systems/index.js';
+import { FEW_WORKERS, measureSetups, processesOf, WORKERS } from './contenders.js';
+import { bars, latency, rate } from './figures.js';
+import { DURATIONS, ROUNDS, writeCosts } from './measure-writes.js';
+import { type Phase, slowestMs, totalRate, Workload } from './workload.js';
+
+/** How long each load runs. */
+interface Plan {
+  /** The warm-up of the first load in new processes. */
+  readonly warmUpSeconds: number;
+  /** The warm-up of each further load, which shares most of its code with the first. */
+  readonly switchSeconds: number;
+  readonly seconds: number;
+  readonly samples: number;
+}
+
+const PLANS: Readonly<Record<Size, Plan>> = {
+  tiny: { ...DURATIONS.tiny, switchSeconds: 0.1 },
+  quick: { warmUpSeconds: 2.5, switchSeconds: 0.7, seconds: 0.5, samples: 2 },
+  default: { ...DURATIONS.default, switchSeconds: 3 },
+  full: { ...DURATIONS.full, switchSeconds: 5 },
+};
+
+/** The callers of all processes together in the busier load. */
+const MANY_CALLERS = 32;
+/** The reads of each process while their latency is measured. */
+const READS_PER_SECOND = 250;
+
+const SYSTEMS = 'use ioredis, on a store whose dir they share or on a local Redis server';
+const ONE_OR_FOUR = `One or four processes ${SYSTEMS}. Both sync each write, or both sync once a second.`;
+
+function groupOf(processes: number, callers: number): string {
+  const each = processes === 1 ? '' : ' each';
+  return `${processesOf(processes)}, ${callers} ${callers === 1 ? 'caller' : 'callers'}${each}`;
+}
+
+function measureThroughput(context: Context, application: ApplicationName, things: string): Promise<void> {
+  const { warmUpSeconds, switchSeconds, seconds, samples } = PLANS[context.size];
+  const addRate = bars(context, {
+    id: 'total',
+    title: 'Total throughput',
+    quantity: rate(things),
+    summarize: true,
+  });
+  const addCosts = writeCosts(context);
+  const measure = async (deployment: Deployment): Promise<void> => {
+    const processes = deployment.site.names.length;
+    const workload = await Workload.start(deployment, application);
+    // Many callers run first, because they warm up the code sooner.
+    for (const [at, inFlight] of [MANY_CALLERS / processes, 1].entries()) {
+      await workload.run({ inFlight, seconds: at === 0 ? warmUpSeconds : switchSeconds });
+      const phases = await workload.repeat(samples, { inFlight, seconds });
+      await workload.check();
+      addRate(deployment.system, groupOf(processes, inFlight), ...phases.map(totalRate));
+      addCosts(deployment.system, groupOf(processes, inFlight), phases);
+    }
+  };
+  const setups = context.size === 'tiny' ? FEW_WORKERS : WORKERS;
+  return measureSetups(context, setups, measure, ROUNDS[context.size]);
+}
+
+/** What is read, and what is written meanwhile. The queue comes last, because its workers keep polling. */
+const READ_CASES: readonly { group: string; reads: ApplicationName; writes: ApplicationName }[] = [
+  { group: 'beside writes to other keys', reads: 'sessionReads', writes: 'draftWrites' },
+  { group: 'of a hot counter', reads: 'counterReads', writes: 'counterWrites' },
+  { group: 'beside a busy queue', reads: 'sessionReads', writes: 'awaitedJobs' },
+];
+
+function readFigures(context: Context) {
+  return {
+    addRate: bars(context, {
+      id: 'reads',
+      title: 'Total read throughput',
+      note: 'Each process has one reader at full speed.',
+      quantity: rate('reads'),
+      summarize: true,
+    }),
+    addLatency: bars(context, {
+      id: 'latency',
+      title: '99th percentile of reads in the slowest process',
+      note: `Each process makes ${READS_PER_SECOND} reads per second.`,
+      quantity: latency('99th percentile'),
+      summarize: true,
+    }),
+    addWrites: bars(context, {
+      id: 'writes',
+      title: 'Total throughput of the writers',
+      note: 'Readers can gain by starving the writers. A job counts as one write.',
+      quantity: rate('writes'),
+      summarize: true,
+    }),
+  };
+}
+
+function measureReads(context: Context): Promise<void> {
+  const { warmUpSeconds, switchSeconds, seconds, samples } = PLANS[context.size];
+  const { addRate, addLatency, addWrites } = readFigures(context);
+  const measure = async (deployment: Deployment): Promise<void> => {
+    for (const [at, { group, reads, writes }] of READ_CASES.entries()) {
+      const reading = await Workload.start(deployment, reads);
+      const writing = await Workload.start(deployment, writes);
+      const run = (load: Load & { seconds: number }) =>
+        Promise.all([reading.run(load), writing.run({ inFlight: 1, seconds: load.seconds })]);
+      await run({ inFlight: 1, seconds: at === 0 ? warmUpSeconds : switchSeconds });
+      const fast: [reads: Phase, writes: Phase][] = [];
+      while (fast.length < samples) fast.push(await run({ inFlight: 1, seconds }));
+      // A reader at full speed sends nothing while it waits, so its percentiles would hide the waits.
+      const [read, written] = await run({
+        perSecond: READS_PER_SECOND,
+        seconds: samples * seconds,
+        isPaced: true,
+      });
+      await writing.check();
+      addRate(deployment.system, `reads ${group}`, ...fast.map(([phase]) => totalRate(phase)));
+      addLatency(deployment.system, `reads ${group}`, slowestMs([read], 0.99));
+      addWrites(deployment.system, `fast reads ${group}`, ...fast.map(([, phase]) => totalRate(phase)));
+      addWrites(deployment.system, `paced reads ${group}`, totalRate(written));
+    }
+  };
+  const names = context.size === 'tiny' ? SINGLE_PAIR.slice(0, 1) : SINGLE_PAIR;
+  return measureSetups(context, { 4: names }, measure, ROUNDS[context.size]);
+}
+
+/** The name `ioredis` selects all three questions. */
+export const ioredisQuestions: readonly Question[] = [
+  {
+    id: 'ioredis-web',
+    title: 'How fast are a rate limiter and sessions on one machine?',
+    method: `${ONE_OR_FOUR} A request awaits the script of rate-limiter-flexible, a GET and an EXPIRE.`,
+    seconds: { full: 205 },
+    secondsIfNamed: { quick: 50, default: 110 },
+    run: (context) => measureThroughput(context, 'webRequests', 'requests'),
+  },
+  {
+    id: 'ioredis-bullmq',
+    title: 'How fast is BullMQ on one machine?',
+    method:
+      `${ONE_OR_FOUR} Each process has its own queue, and a worker with a concurrency of ${AWAITED_AT_A_TIME}. ` +
+      'Each caller adds a no-op job and waits until it is completed.',
+    seconds: { full: 210 },
+    secondsIfNamed: { quick: 55, default: 115 },
+    run: (context) => measureThroughput(context, 'awaitedJobs', 'jobs'),
+  },
+  {
+    id: 'ioredis-reads',
+    title: 'How fast do four workers read while they write?',
+    method:
+      `Four processes ${SYSTEMS}. Both sync each write. In each process, one caller writes at full speed: it sets ` +
+      'other keys, increments the counter that is being read, or runs BullMQ jobs. The GETs have their own connection.',
+    seconds: { full: 140 },
+    secondsIfNamed: { quick: 25, default: 75 },
+    run: measureReads,
+  },
+];
