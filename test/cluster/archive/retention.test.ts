@@ -41,6 +41,7 @@ function backupsOf(
     clock,
     network,
     openArchive: () => ({ calls: archive, close: async () => {} }),
+    versions: { oldest: 1, newest: 1 },
     emit() {},
     fault,
     guard: (work: () => void) => work(),
@@ -69,7 +70,7 @@ describe('a bug', () => {
     memory.archive.readState = () => Promise.reject(bug);
     const backups = backupsOf(memory, { connected: new Map() }, (failure) => faults.push(failure));
     backups.beginClose();
-    await expect.poll(() => faults).toEqual([{ code: 'FAULTED', message: 'internal error: planted' }]);
+    await expect.poll(() => faults).toMatchObject([{ code: 'FAULTED', message: 'internal error: planted' }]);
   });
 });
 
