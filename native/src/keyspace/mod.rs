@@ -87,7 +87,7 @@ use parking_lot::{Mutex, MutexGuard, ReentrantMutex};
 use smallvec::SmallVec;
 use snapshot::{KeyspaceSnapshot, RemovedEntry};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use table::entry::Entry;
 use table::hasher::CurrentHasher;
 use table::segment::{SEGMENT_BITS, Segment};
@@ -209,9 +209,10 @@ pub struct Keyspace {
     peak_bytes: AtomicUsize,
     /// The segment with which the cron thread continues.
     cron_segment: AtomicUsize,
-    /// Number of ticks for which the cron thread does not look for expired keys, because no key has an
-    /// expiry.
-    cron_skips: AtomicU32,
+    /// Until this time since boot, the cron thread does not look for expired keys, because no key had an expiry.
+    cron_skips_until_ns: AtomicU64,
+    /// The earliest expiry that the cron thread has seen in its last search, or `i64::MAX`.
+    cron_due_ms: AtomicI64,
     /// The statistics of the cron thread.
     pub cron_counters: Mutex<counters::CronCounters>,
     /// Whether the cron thread leaves expired keys in memory, after `DEBUG SET-ACTIVE-EXPIRE 0`.
@@ -269,7 +270,8 @@ impl Keyspace {
             last_statistics: Mutex::default(),
             peak_bytes: AtomicUsize::new(0),
             cron_segment: AtomicUsize::new(0),
-            cron_skips: AtomicU32::new(0),
+            cron_skips_until_ns: AtomicU64::new(0),
+            cron_due_ms: AtomicI64::new(i64::MAX),
             cron_counters: Mutex::default(),
             keeps_expired: AtomicBool::new(false),
             is_written: AtomicBool::new(false),
@@ -473,14 +475,14 @@ impl Keyspace {
     }
 
     /// Removes up to `limit` expired keys and fields of a segment, and drops them without the lock. Returns
-    /// their number, and whether other keys of the segment have an expiry.
+    /// their number, and the earliest expiry that remains in the segment, or `i64::MAX`.
     fn reclaim_in(
         &self,
         segment: usize,
         now: i64,
         limit: usize,
         changed_keys: &mut Option<Box<ChangedKeys>>,
-    ) -> (usize, bool) {
+    ) -> (usize, i64) {
         let mut taken: SmallVec<[RemovedEntry; cron::KEYS_AT_ONCE]> = SmallVec::new();
         // A running script has an earlier time, at which the keys still exist.
         let gate = (!self.follows_log()).then(|| self.lock_gate());
@@ -490,7 +492,7 @@ impl Keyspace {
         let now = self.test_ms().map_or(now, |test_ms| test_ms.min(now));
         // The keyspace may also have begun to follow a server.
         let now = self.upstream.expiry_ms(now);
-        let (mut reclaimed, mut expires) = (0, false);
+        let (mut reclaimed, mut due_ms) = (0, i64::MAX);
         for (database, segment) in guard.iter_mut() {
             reclaimed += segment.reclaim(
                 now,
@@ -501,14 +503,14 @@ impl Keyspace {
                     taken.push(removed);
                 },
             );
-            expires |= segment.next_due().is_some();
+            due_ms = due_ms.min(segment.next_due().unwrap_or(i64::MAX));
         }
         if let Some(budget) = self.budget().filter(|_| reclaimed > 0) {
             budget.report(&mut guard);
         }
         drop(guard);
         taken.into_iter().for_each(RemovedEntry::drop_lazily);
-        (reclaimed, expires)
+        (reclaimed, due_ms)
     }
 
     /// Returns the next time at which a key or field expires. Skips locked segments.

@@ -71,7 +71,7 @@ pub fn in_use(id: u32) -> Option<Arc<Registered>> {
 /// Closes a keyspace: no new handles can attach. Its memory is freed with the last reference.
 pub fn close(id: u32) -> Option<Arc<Registered>> {
     let closed = close_named(&mut REGISTRY.write(), id);
-    cron::wake();
+    cron::note_activity();
     closed
 }
 

@@ -1,6 +1,6 @@
 //! The clock of a keyspace: the wall clock, the clock of a log, or the clock of a test.
 
-use super::{Keyspace, seconds};
+use super::{Keyspace, cron, seconds};
 use crate::clock;
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -110,6 +110,7 @@ impl Keyspace {
 
     /// Advances the clock of the log. It never runs backwards. The keyspace uses this clock from now on.
     pub fn set_log_ms(&self, now_ms: i64) {
+        cron::note_activity();
         let reached_ms = now_ms.max(self.clock.log_ms.fetch_max(now_ms, Ordering::AcqRel));
         if reached_ms < self.clock.heard_ms.load(Ordering::Relaxed) {
             return;
@@ -140,6 +141,7 @@ impl Keyspace {
         }
         self.clock.test_time.store(time.encode(), Ordering::Release);
         self.access_s.store(seconds(time.now_ms()), Ordering::Release);
+        cron::note_activity();
         self.reclaim_all();
     }
 

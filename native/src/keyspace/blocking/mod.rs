@@ -540,9 +540,14 @@ impl Keyspace {
         }
     }
 
+    /// Whether a waiter may be queued behind one of a busy thread.
+    pub(super) fn waits_for_busy_thread(&self) -> bool {
+        self.blocked_clients.any() && WakeupSocket::is_any_busy()
+    }
+
     /// Wakes waiters that come after those of busy threads. Must be called regularly.
     pub(super) fn skip_busy_threads(&self) {
-        if !self.blocked_clients.any() || !WakeupSocket::is_any_busy() {
+        if !self.waits_for_busy_thread() {
             return;
         }
         let keys = self.blocked_clients.table.lock().keys_of_busy_threads();

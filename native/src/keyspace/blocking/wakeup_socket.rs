@@ -5,6 +5,7 @@
 use super::WaiterId;
 use super::ready_queue::ReadyQueue;
 use crate::clock::boottime_ns;
+use crate::keyspace::cron;
 use crate::platform::{ReadEnd, Waker};
 use parking_lot::Mutex;
 use std::io;
@@ -59,6 +60,8 @@ impl WakeupSocket {
     pub(in crate::keyspace) fn wake(&self, waiter: WaiterId) {
         if self.ready.add(waiter, boottime_ns()) {
             self.sender.wake();
+            // If the thread is busy, the cron thread wakes the next waiters.
+            cron::note_activity();
         }
     }
 

@@ -7,6 +7,7 @@
 mod partial;
 
 use crate::keyspace::SEGMENTS;
+use crate::keyspace::cron;
 use crate::keyspace::memory::access::Tracking;
 use crate::keyspace::table::stripe::Stripe;
 use parking_lot::Mutex;
@@ -174,6 +175,7 @@ impl Budget {
         self.bytes.store(self.partial.part_of(&locked), Ordering::Relaxed);
         let is_lfu = matches!(limit.policy, Policy::AllKeysLfu | Policy::VolatileLfu);
         self.tracks_frequency.store(is_lfu, Ordering::Relaxed);
+        cron::note_activity();
     }
 
     /// Returns the limit in bytes, or `None` if there is no limit.
