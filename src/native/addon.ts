@@ -522,6 +522,8 @@ export interface Native
   makePrivate(path: string): number;
   /** Creates an empty file that is private from the start. Returns 0 or a negative `errno`, `EEXIST` if `path` exists. */
   createPrivate(path: string): number;
+  /** Returns each file's modification time in Unix milliseconds, or null if it cannot be read. Uses one task of the thread pool. */
+  modificationTimes(paths: readonly string[]): Promise<(number | null)[]>;
   /** Tells all threads that the file system with this device number has a data directory (rule S14). */
   addLogDevice(device: string): void;
   isLogDevice(device: string): boolean;

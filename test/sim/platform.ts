@@ -57,7 +57,7 @@ export class VirtualPlatform {
       lock: () => new VirtualLock(process.peer.host.disk, process),
       presence: () => this.#presence,
       // Real modification times would not follow from the seed.
-      stat: async () => ({ mtimeMs: process.world.sharing ? process.now : 0 }),
+      modificationTimes: async () => [process.world.sharing ? process.now : 0],
       removeLeftRdbFiles: async () => {},
     };
   }

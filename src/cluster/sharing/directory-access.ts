@@ -3,9 +3,8 @@
  * options (rules W1 to W7). They belong to the application's thread, which outlives every thread that uses the data.
  */
 import { existsSync, statSync } from 'node:fs';
-import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { attempt, logBug, rethrowBug } from '../../base/bugs.js';
+import { attempt, logBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { delay } from '../../base/wait.js';
 import {
@@ -27,6 +26,7 @@ import {
   shardDirectory,
 } from '../../disk/identity.js';
 import { IDENTITY_FILE } from '../../disk/needed-files.js';
+import { native } from '../../native/addon.js';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../net/address.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { warnIfRootCreatesStore } from '../../platform/ownership.js';
@@ -54,7 +54,7 @@ export interface DirectoryPlatform {
   readonly removeLeftRdbFiles: typeof removeLeftRdbFiles;
   lock(dir: string): Lock;
   presence(dir: string): Presence;
-  stat(path: string): Promise<{ readonly mtimeMs: number }>;
+  modificationTimes(paths: readonly string[]): Promise<readonly (number | null)[]>;
 }
 
 export const processDirectories: DirectoryPlatform = {
@@ -62,7 +62,7 @@ export const processDirectories: DirectoryPlatform = {
   removeLeftRdbFiles,
   lock: DirectoryLock.open,
   presence: (dir) => new Presence(dir),
-  stat,
+  modificationTimes: (paths) => native.modificationTimes(paths),
 };
 
 /** One store's access to its data directory. `Peer` decides when to acquire and release the lock. */
@@ -265,7 +265,7 @@ export class DirectoryAccess {
     this.presence.opened();
     this.options.opened();
     this.#publishOptions();
-    this.#scheduleUpkeep(upkeep, [this.#dir], '', 0);
+    this.#scheduleUpkeep(upkeep, '', 0);
   }
 
   /**
@@ -273,23 +273,18 @@ export class DirectoryAccess {
    * mtime of one of the `paths`. It runs one extra round after each change, because a second change within the same tick of the
    * file system's clock leaves the mtime unchanged. `quietRounds` counts the rounds since the mtimes became `lastTimes`.
    */
-  #scheduleUpkeep(upkeep: () => boolean, paths: string[], lastTimes: string, quietRounds: number): void {
-    const { clock, stat } = this.#platform;
+  #scheduleUpkeep(upkeep: () => boolean, lastTimes: string, quietRounds: number): void {
+    const { clock, modificationTimes } = this.#platform;
+    const dir = this.#dir;
     const run = async () => {
-      // On a hung mount, these async calls stall first, so the synchronous calls below never block the application.
-      // They run one at a time, so that they cannot occupy the application's whole thread pool.
-      const stats = [];
-      for (const path of paths) stats.push(await stat(path).catch(rethrowBug));
+      const paths = [dir, processesFolder(dir), join(dir, IDENTITY_FILE), lockPath(dir)];
+      // On a hung mount, this async call stalls first, so the synchronous calls below never block the application.
+      const times = (await modificationTimes(paths)).join();
       if (this.#cancelUpkeep === undefined) return;
-      const times = stats.map((found) => found?.mtimeMs).join();
       const rounds = times === lastTimes ? quietRounds : 0;
-      if (rounds >= 2) return this.#scheduleUpkeep(upkeep, paths, times, rounds);
-      const dir = this.#dir;
-      const existing = [dir, processesFolder(dir), join(dir, IDENTITY_FILE), lockPath(dir)].filter(
-        existsSync,
-      );
+      if (rounds >= 2) return this.#scheduleUpkeep(upkeep, times, rounds);
       const isQuiet = upkeep() && this.isLocked && !this.isWanted;
-      this.#scheduleUpkeep(upkeep, existing, times, isQuiet ? rounds + 1 : 0);
+      this.#scheduleUpkeep(upkeep, times, isQuiet ? rounds + 1 : 0);
     };
     this.#cancelUpkeep = clock.after(UPKEEP_EVERY_MS, run, { ref: false });
   }

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { processDirectories } from '../../../dist/cluster/sharing/directory-access.js';
 import { DirectoryLock } from '../../../dist/disk/directory-lock.js';
 import { readBootstrap } from '../../../dist/disk/identity.js';
 import { LogFile } from '../../../dist/disk/log-file.js';
@@ -99,6 +100,15 @@ test('an idle store makes no synchronous file calls, and still restores a delete
   rmSync(join(dir.path, 'lock'));
   await vi.waitFor(() => expect(readdirSync(dir.path)).toContain('lock'), SOON);
   expect(spies[0]).toHaveBeenCalled();
+});
+
+test('one task of the thread pool reads the modification times of several files', async () => {
+  using dir = temporaryDirectory();
+  const file = join(dir.path, 'file');
+  appendFileSync(file, '');
+  fs.utimesSync(file, 1_000, 1_000.5);
+  const times = await processDirectories.modificationTimes([file, join(dir.path, 'missing'), dir.path]);
+  expect(times).toEqual([1_000_500, null, expect.closeTo(fs.statSync(dir.path).mtimeMs, 0)]);
 });
 
 test('a store that closes right after its identity was deleted can be opened again', async () => {

@@ -6,6 +6,7 @@ pub(super) mod load;
 mod log_devices;
 pub(super) mod lz4;
 pub(super) mod merge;
+mod modification_times;
 pub(super) mod new_file;
 pub(super) mod pipe;
 pub(super) mod rdb;
