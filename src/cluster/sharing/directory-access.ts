@@ -43,6 +43,10 @@ import { identityOptionsOf } from './settings.js';
 export const POLL_MS = 20;
 /** How often options are compared and deleted or damaged files are recreated. */
 const UPKEEP_EVERY_MS = 500;
+/** The same for a standby while no file changes. Only the active process has to answer a second writer (rule I8). */
+const QUIET_STANDBY_EVERY_MS = 1_000;
+/** Rounds without a change after which only the modification times are checked. */
+const QUIET_ROUNDS = 2;
 /** After a promotion, how long a process that waits to replace this member may need to reconnect. */
 const RECONNECT_MS = 3_000;
 /** How long `open()` waits for another thread's store. Nitro's development server starts a thread while the old one closes. */
@@ -269,9 +273,9 @@ export class DirectoryAccess {
   }
 
   /**
-   * A process that has the directory to itself only has work after a file is added, deleted or modified, which changes the
-   * mtime of one of the `paths`. It runs one extra round after each change, because a second change within the same tick of the
-   * file system's clock leaves the mtime unchanged. `quietRounds` counts the rounds since the mtimes became `lastTimes`.
+   * A standby, or a process that has the directory to itself, only has work after a file is added, deleted or modified, which
+   * changes the mtime of one of the `paths`. It runs one extra round after each change, because a second change within the same
+   * tick of the file system's clock leaves the mtime unchanged. `quietRounds` counts the rounds since the mtimes became `lastTimes`.
    */
   #scheduleUpkeep(upkeep: () => boolean, lastTimes: string, quietRounds: number): void {
     const { clock, modificationTimes } = this.#platform;
@@ -282,11 +286,12 @@ export class DirectoryAccess {
       const times = (await modificationTimes(paths)).join();
       if (this.#cancelUpkeep === undefined) return;
       const rounds = times === lastTimes ? quietRounds : 0;
-      if (rounds >= 2) return this.#scheduleUpkeep(upkeep, times, rounds);
-      const isQuiet = upkeep() && this.isLocked && !this.isWanted;
+      if (rounds >= QUIET_ROUNDS) return this.#scheduleUpkeep(upkeep, times, rounds);
+      const isQuiet = upkeep() && (this.isLocked ? !this.isWanted : this.options.isPublished);
       this.#scheduleUpkeep(upkeep, times, isQuiet ? rounds + 1 : 0);
     };
-    this.#cancelUpkeep = clock.after(UPKEEP_EVERY_MS, run, { ref: false });
+    const everyMs = quietRounds >= QUIET_ROUNDS && !this.isLocked ? QUIET_STANDBY_EVERY_MS : UPKEEP_EVERY_MS;
+    this.#cancelUpkeep = clock.after(everyMs, run, { ref: false });
   }
 
   /** Whether another process may be waiting for the lock. In an emptied directory, that process has no presence file. */

@@ -323,14 +323,17 @@ export class OptionWatch {
     return join(processesFolder(this.#dir), PREFIX + basename(presenceFile));
   }
 
+  /** Whether the active process can read the current options of this waiting process. A write fails on a full disk. */
+  get isPublished(): boolean {
+    return tryRead(this.#fileOf(this.#presence.path)) === JSON.stringify(this.#own);
+  }
+
   #publish(): void {
     this.#hasFile = true;
-    const path = this.#fileOf(this.#presence.path);
-    const text = JSON.stringify(this.#own);
-    if (tryRead(path) === text) return;
+    if (this.isPublished) return;
     attempt(() => {
-      const fd = openPrivateSync(path, 'w');
-      attempt(() => writeSync(fd, text));
+      const fd = openPrivateSync(this.#fileOf(this.#presence.path), 'w');
+      attempt(() => writeSync(fd, JSON.stringify(this.#own)));
       closeSync(fd);
     });
   }

@@ -82,25 +82,35 @@ test('a process that bypassed the lock cannot recover or replace a log that anot
   LogFile.open(dir.path, options).log.close();
 });
 
-test('an idle store makes no synchronous file calls, and still restores a deleted file', async () => {
-  using dir = temporaryDirectory();
-  await using _ = await open({ dir: dir.path });
-  const spies = (['statSync', 'lstatSync', 'existsSync'] as const).map((name) => vi.spyOn(fs, name));
-  syncBuiltinESMExports();
-  onTestFinished(() => {
-    vi.restoreAllMocks();
+test.each([
+  ['store', 'lock', ['statSync', 'lstatSync', 'existsSync']],
+  // A standby calls `statSync` whenever it tries the lock.
+  ['standby', `processes/process-${process.pid}-`, ['existsSync']],
+] as const)(
+  'an idle %s skips the synchronous checks, and still restores a file',
+  async (role, prefix, calls) => {
+    await using workers = new Workers();
+    if (role === 'standby') await workers.start();
+    await using _ = await open({ dir: workers.dir });
+    const files = () => readdirSync(workers.dir, { recursive: true, encoding: 'utf8' });
+    const own = files().find((name) => name.startsWith(join(prefix))) ?? expect.fail('no file');
+    const spies = calls.map((name) => vi.spyOn(fs, name));
     syncBuiltinESMExports();
-  });
-  const isQuiet = async () => {
-    vi.clearAllMocks();
-    await sleep(1_100);
-    expect(spies.flatMap((spy): unknown[] => spy.mock.calls)).toEqual([]);
-  };
-  await vi.waitFor(isQuiet, SOON);
-  rmSync(join(dir.path, 'lock'));
-  await vi.waitFor(() => expect(readdirSync(dir.path)).toContain('lock'), SOON);
-  expect(spies[0]).toHaveBeenCalled();
-});
+    onTestFinished(() => {
+      vi.restoreAllMocks();
+      syncBuiltinESMExports();
+    });
+    const isQuiet = async () => {
+      vi.clearAllMocks();
+      await sleep(1_100);
+      expect(spies.flatMap((spy): unknown[] => spy.mock.calls)).toEqual([]);
+    };
+    await vi.waitFor(isQuiet, SOON);
+    rmSync(join(workers.dir, own));
+    await vi.waitFor(() => expect(files()).toContain(own), SOON);
+    expect(spies[0]).toHaveBeenCalled();
+  },
+);
 
 test('one task of the thread pool reads the modification times of several files', async () => {
   using dir = temporaryDirectory();
