@@ -1,5 +1,6 @@
 import { HoldfastError, protocolError } from '../base/errors.js';
 import { clearTimeout, setTimeout } from '../base/timers.js';
+import { isSocketPath } from '../platform/local-sockets.js';
 import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import type { Address } from './address.js';
@@ -158,6 +159,9 @@ export class PeerLink {
 
   sendHeartbeat(shard: number, message: Heartbeat | HeartbeatReply): void {
     this.#heartbeats.add(shard, message);
+    // Without a path to probe, the timer would only wake the thread after each heartbeat of a resting leader (rule E16).
+    const { address } = this.#dialer;
+    if (address === undefined || isSocketPath(address.host)) return;
     const { linkStallMs } = this.#deps.limits;
     this.#stallTimer =
       this.#stallTimer?.refresh() ?? setTimeout(() => this.#checkPath(linkStallMs / 2), linkStallMs);

@@ -56,6 +56,20 @@ describe('link', () => {
     }
   });
 
+  it('starts no timer after a heartbeat to a process whose path it cannot probe', async () => {
+    const peers = await members(2);
+    const limits = { linkStallMs: 54_321 };
+    const [a, b] = [makePeer(peers, 1, { limits }), makePeer(peers, 2, { limits, peers: [] })];
+    await pairOf(b, a);
+    await until(() => a.link.isUp(2) && b.link.isUp(1));
+    const countTimers = () => process.getActiveResourcesInfo().filter((type) => type === 'Timeout').length;
+    const before = countTimers();
+    b.link.sendHeartbeat(0, heartbeat(2, 1, 1));
+    expect(countTimers()).toBe(before);
+    a.link.sendHeartbeat(0, heartbeat(1, 2, 1));
+    expect(countTimers()).toBe(before + 1);
+  });
+
   it('copies the frames of the log that wait for a busy connection, and keeps their order', async () => {
     const [a, b] = (await makeCluster(2, { limits: { linkTurnBytes: 40 } })) as [Peer, Peer];
     const reused = Buffer.alloc(100);
