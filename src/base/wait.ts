@@ -3,17 +3,27 @@
  * timer and its listeners when the wait ends, so that it keeps neither the process nor a closed store alive.
  */
 import type { EventEmitter } from 'node:events';
+import { atNextTick } from './ticks.js';
 import { clearTimeout, setTimeout } from './timers.js';
+
+/** Options of {@link TimerSource.after}. */
+export interface TimerOptions {
+  /** With false, the process may exit meanwhile. */
+  readonly ref?: boolean;
+  /** For periodic work: it may run early, together with the thread's other periodic work (`ticks.ts`). */
+  readonly isShared?: boolean;
+}
 
 /** A source of timers. Code that the simulator runs passes its `Clock`. */
 export interface TimerSource {
-  /** Runs `work` after `ms`. Returns a function that cancels it. With `ref: false`, the process may exit meanwhile. */
-  after(ms: number, work: () => void, options?: { readonly ref: boolean }): () => void;
+  /** Runs `work` after `ms`. Returns a function that cancels it. */
+  after(ms: number, work: () => void, options?: TimerOptions): () => void;
 }
 
 /** The real timers. */
 export const realTimers: TimerSource = {
   after(ms, work, options) {
+    if (options?.isShared) return atNextTick(ms, work, options.ref);
     const timer = setTimeout(work, ms);
     if (options?.ref === false) timer.unref();
     return () => clearTimeout(timer);

@@ -3,7 +3,7 @@
 import { randomInt } from 'node:crypto';
 import { isPromise } from 'node:util/types';
 import { setImmediate } from '../base/timers.js';
-import { realTimers, type TimerSource } from '../base/wait.js';
+import { realTimers, type TimerOptions, type TimerSource } from '../base/wait.js';
 import { native } from '../native/addon.js';
 import type { Milliseconds } from '../raft/types.js';
 
@@ -51,12 +51,17 @@ export const processClock: Clock = {
 };
 
 /** Runs `work` every `ms`. Returns a cancel function, which is safe to call from within `work`. */
-export function repeat(clock: TimerSource, ms: Milliseconds, work: () => void): () => void {
+export function repeat(
+  clock: TimerSource,
+  ms: Milliseconds,
+  work: () => void,
+  options?: TimerOptions,
+): () => void {
   const run = (): void => {
-    cancel = clock.after(ms, run);
+    cancel = clock.after(ms, run, options);
     work();
   };
-  let cancel = clock.after(ms, run);
+  let cancel = clock.after(ms, run, options);
   return () => cancel();
 }
 

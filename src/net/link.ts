@@ -23,7 +23,8 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { HoldfastError } from '../base/errors.js';
 import { limits } from '../base/limits.js';
-import { clearInterval, performance, setInterval } from '../base/timers.js';
+import { everyTick } from '../base/ticks.js';
+import { performance } from '../base/timers.js';
 import type { Debug, Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { Acceptor, type Admission } from './acceptor.js';
 import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.js';
@@ -128,7 +129,9 @@ export class Link {
   /** Resolve when connections that received a `bye` are closed. */
   readonly #leaving = new Set<Promise<void>>();
   #server: Server | undefined;
-  #ticker: NodeJS.Timeout | undefined;
+  /** When a tick has last found that this process was paused. */
+  #resumedAt = Number.NEGATIVE_INFINITY;
+  #stopTicks: (() => void) | undefined;
   #tickedAt = 0;
   #closing: Promise<void> | undefined;
 
@@ -181,7 +184,7 @@ export class Link {
     if (this.#closing !== undefined)
       throw new HoldfastError('CLOSED', 'the link was closed while it started');
     this.#tickedAt = performance.now();
-    this.#ticker = setInterval(() => this.#tick(), this.#limits.linkPingMs);
+    this.#stopTicks = everyTick(this.#limits.linkPingMs, () => this.#tick());
     this.#updatePeers();
   }
 
@@ -215,7 +218,7 @@ export class Link {
    */
   setPeers(peers: readonly LinkTarget[]): void {
     this.#targets = dialable(peers);
-    if (this.#ticker !== undefined && this.#closing === undefined) this.#updatePeers();
+    if (this.#stopTicks !== undefined && this.#closing === undefined) this.#updatePeers();
   }
 
   /** Replaces the certificates for further connections. Existing connections stay. */
@@ -333,7 +336,7 @@ export class Link {
   }
 
   async #close(): Promise<void> {
-    clearInterval(this.#ticker);
+    this.#stopTicks?.();
     const server = this.#server;
     const serverClosed = new Promise<void>((resolve) => {
       if (server?.listening) server.close(() => resolve());
@@ -461,7 +464,10 @@ export class Link {
 
   #tick(): void {
     const now = performance.now();
-    const late = now - this.#tickedAt > 2 * this.#limits.linkPingMs;
+    const { linkPingMs } = this.#limits;
+    if (now - this.#tickedAt > 2 * linkPingMs) this.#resumedAt = now;
+    // The next tick can follow a late one immediately. Peers that were paused too must first get time to send a ping.
+    const late = now - this.#resumedAt < linkPingMs;
     this.#tickedAt = now;
     this.#refusals = 0;
     for (const peer of this.#peers.keys()) peer.tick(late);

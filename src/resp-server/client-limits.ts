@@ -1,7 +1,6 @@
-import { detached } from '../base/async-context.js';
 import { logBug } from '../base/bugs.js';
 import { limits } from '../base/limits.js';
-import { clearInterval, setInterval } from '../base/timers.js';
+import { everyTick } from '../base/ticks.js';
 import { ENTRIES_SKIPPED } from '../commands/feeds/sources.js';
 import { native } from '../native/addon.js';
 import type { Client, ServerContext } from './client.js';
@@ -49,7 +48,7 @@ export class ClientLimits {
   readonly #observations = new WeakMap<Client, Observation>();
   /** The ids of the clients that had more than `respSmallInputBytes` at their last check. */
   readonly #withLargeInput = new Set<number>();
-  #timer: NodeJS.Timeout | undefined;
+  #stopChecks: (() => void) | undefined;
   #reports = { count: 0, sinceMs: 0 };
 
   constructor(server: LimitedServer) {
@@ -59,11 +58,11 @@ export class ClientLimits {
   /** Starts or stops the regular checks after a client has come or gone. They do not keep the process alive. */
   clientsChanged(): void {
     if (this.#server.clients.size > 0) {
-      this.#timer ??= detached(() => setInterval(() => this.#checkAll(), CHECK_EVERY_MS)).unref();
+      this.#stopChecks ??= everyTick(CHECK_EVERY_MS, () => this.#checkAll(), false);
       return;
     }
-    clearInterval(this.#timer);
-    this.#timer = undefined;
+    this.#stopChecks?.();
+    this.#stopChecks = undefined;
   }
 
   /** Disconnects a client that has sent too many requests which cannot run yet. */

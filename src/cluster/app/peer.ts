@@ -34,7 +34,7 @@ import { ActiveWait } from '../sharing/active-wait.js';
 import { DirectoryAccess, POLL_MS } from '../sharing/directory-access.js';
 import type { OptionListener } from '../sharing/option-watch.js';
 import { standbySetupOf } from '../sharing/settings.js';
-import { Standby } from '../sharing/standby.js';
+import { Standby, TRY_EVERY_MS } from '../sharing/standby.js';
 import { nameAmong, storeStatusOf } from '../store-status.js';
 import type { ShardClient } from './client.js';
 import { Closing, type ClosingListener } from './closing.js';
@@ -222,7 +222,9 @@ export class Peer {
     const { role } = this.state;
     if (role.name !== 'joining' && role.name !== 'standby') return;
     this.#cancelPoll?.();
-    this.#cancelPoll = this.clock.after(role.standby.delayMs(this.peers), () => this.#tryLock(role.standby));
+    const delayMs = role.standby.delayMs(this.peers);
+    const isShared = delayMs === TRY_EVERY_MS.connected;
+    this.#cancelPoll = this.clock.after(delayMs, () => this.#tryLock(role.standby), { isShared });
   }
 
   #tryLock(standby: Standby): void {

@@ -291,7 +291,7 @@ export class DirectoryAccess {
       this.#scheduleUpkeep(upkeep, times, isQuiet ? rounds + 1 : 0);
     };
     const everyMs = quietRounds >= QUIET_ROUNDS && !this.isLocked ? QUIET_STANDBY_EVERY_MS : UPKEEP_EVERY_MS;
-    this.#cancelUpkeep = clock.after(everyMs, run, { ref: false });
+    this.#cancelUpkeep = clock.after(everyMs, run, { ref: false, isShared: true });
   }
 
   /** Whether another process may be waiting for the lock. In an emptied directory, that process has no presence file. */

@@ -9,7 +9,7 @@ import type { DirectoryAccess } from './directory-access.js';
  * connection is the first sign that a process has exited, so polling speeds up for `ALERT_MS` after one. The active
  * process closes its connections before it releases the lock, so polling is only a fallback while it is `connected`.
  */
-const TRY_EVERY_MS = { alert: 4, unconnected: 100, connected: 1_000 } as const;
+export const TRY_EVERY_MS = { alert: 4, unconnected: 100, connected: 1_000 } as const;
 const ALERT_MS = 2_000;
 /**
  * For this long after a connection closes, a process that is still syncing or whose options could lose data lets other

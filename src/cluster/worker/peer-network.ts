@@ -95,7 +95,8 @@ export class PeerNetwork implements Network {
     this.listed.list.start();
     this.sockets.maintainDirectory();
     this.changed('none');
-    this.#cancelMaintenance = repeat(this.run.platform.clock, MAINTENANCE_EVERY_MS, () => this.#maintain());
+    const { clock } = this.run.platform;
+    this.#cancelMaintenance = repeat(clock, MAINTENANCE_EVERY_MS, () => this.#maintain(), { isShared: true });
     this.run.guard(() => this.listed.rollCall.start());
     this.listed.report();
   }

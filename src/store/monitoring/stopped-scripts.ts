@@ -1,5 +1,6 @@
 import { logBug } from '../../base/bugs.js';
-import { clearInterval, queueMicrotask, setInterval } from '../../base/timers.js';
+import { everyTick } from '../../base/ticks.js';
+import { queueMicrotask } from '../../base/timers.js';
 import { type NativeHandle, native } from '../../native/addon.js';
 import type { StoreEmitter } from './emitter.js';
 
@@ -33,14 +34,14 @@ export function watchStoppedScripts(
         queueMicrotask(() => events.emit('scriptStopped', { shard, code: 'SCRIPT_LIMIT', message }));
     }
   };
-  const timer = setInterval(() => poll(check), CHECK_EVERY_MS).unref();
+  const stopTicks = everyTick(CHECK_EVERY_MS, () => poll(check), false);
   return async (close) => {
     // A script can still be stopped while the store closes. The handle keeps the keyspaces until the last check.
     const handle = tryAttach(keyspaces);
     try {
       await close();
     } finally {
-      clearInterval(timer);
+      stopTicks();
       try {
         check();
       } catch (error) {

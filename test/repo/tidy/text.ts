@@ -6,6 +6,7 @@ import type { SourceFile } from './tree.js';
 /** The files that may ask for the time, and why. */
 const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/base/histogram.ts': 'durations for metrics, which no result depends on',
+  'src/base/ticks.ts': 'aligns timers',
   'src/net/link.ts': 'times round trips of the link',
   'src/net/connection.ts': 'closes silent connections',
   'src/net/path-probe.ts': 'times connection attempts',
