@@ -20,6 +20,8 @@ interface Tick {
 
 /** The pending ticks, by their time. */
 const ticks = new Map<number, Tick>();
+/** The time of the last tick that has run early. It must not run again. */
+let ranEarlyMs = 0;
 
 /**
  * Runs `work` once, at the next multiple of `everyMs`, outside the caller's async context. Returns a function that cancels it.
@@ -28,7 +30,7 @@ const ticks = new Map<number, Tick>();
  */
 export function atNextTick(everyMs: number, work: () => void, ref = true): () => void {
   const nowMs = performance.now();
-  const dueMs = (Math.floor((nowMs + MARGIN_MS) / everyMs) + 1) * everyMs;
+  const dueMs = (Math.floor(Math.max(nowMs + MARGIN_MS, ranEarlyMs) / everyMs) + 1) * everyMs;
   const tick = ticks.get(dueMs) ?? newTick(dueMs, Math.ceil(dueMs - nowMs));
   const job = { work, ref };
   tick.jobs.add(job);
@@ -47,6 +49,18 @@ export function everyTick(everyMs: number, work: () => void, ref = true): () => 
   };
   let cancel = atNextTick(everyMs, run, ref);
   return () => cancel();
+}
+
+/**
+ * Runs the ticks of the next `withinMs` now, because the thread is awake anyway. Must be called from a timer's callback: Node.js
+ * otherwise still wakes the thread for a cancelled timer.
+ */
+export function runTicksEarly(withinMs: number): void {
+  const untilMs = performance.now() + withinMs;
+  for (const dueMs of [...ticks.keys()].filter((atMs) => atMs <= untilMs)) {
+    ranEarlyMs = Math.max(ranEarlyMs, dueMs);
+    runTick(dueMs);
+  }
 }
 
 function newTick(dueMs: number, delayMs: number): Tick {

@@ -2,6 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import { isPromise } from 'node:util/types';
+import { runTicksEarly } from '../base/ticks.js';
 import { setImmediate } from '../base/timers.js';
 import { realTimers, type TimerOptions, type TimerSource } from '../base/wait.js';
 import { native } from '../native/addon.js';
@@ -27,6 +28,8 @@ export interface Clock extends TimerSource {
   random32(): number;
   /** Runs `work` after the I/O phase of the current event loop iteration, like `setImmediate`. */
   defer(work: () => void): void;
+  /** See {@link runTicksEarly}. Absent if the clock has no shared ticks. */
+  runTicksEarly?(withinMs: Milliseconds): void;
 }
 
 /** Caches the kernel's clock synchronization status, which costs a system call and is needed for every log step. */
@@ -48,6 +51,7 @@ export const processClock: Clock = {
   random32: () => randomInt(2 ** 32),
   defer: (work) => void setImmediate(work),
   after: realTimers.after,
+  runTicksEarly,
 };
 
 /** Runs `work` every `ms`. Returns a cancel function, which is safe to call from within `work`. */

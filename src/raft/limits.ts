@@ -77,7 +77,7 @@ export const ALONE_MS = { tick: 1_000, lease: 2_000 } as const;
 /** A sole voter with standbys rests after this long without work (rule E16). */
 export const REST_AFTER_MS = 1_000;
 /** Keeps a resting leader's heartbeats well within its long lease, whatever the election timeout is. */
-const REST_HEARTBEAT_MS_MAX = 400;
+export const REST_HEARTBEAT_MS_MAX = 400;
 
 /**
  * Returns the heartbeat interval of a resting leader, a multiple of `heartbeatMs` (rule E16). Its standbys wait two election

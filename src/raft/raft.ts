@@ -105,6 +105,11 @@ export class Raft {
     return this.#leadership?.lease.isInContact ?? false;
   }
 
+  /** Whether this peer or its leader rests (rule E16). */
+  get isResting(): boolean {
+    return this.#leadership?.lease.isResting ?? this.#core.now < this.leaderRestsUntil;
+  }
+
   /** Until this time, the leader's silence is one that it has announced (rule E16). */
   get leaderRestsUntil(): Milliseconds {
     return this.#follower.leaderRestsUntil;

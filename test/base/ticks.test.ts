@@ -1,6 +1,7 @@
 import { createHook } from 'node:async_hooks';
 import { expect, test, vi } from 'vitest';
-import { atNextTick, everyTick } from '../../src/base/ticks.js';
+import { atNextTick, everyTick, runTicksEarly } from '../../src/base/ticks.js';
+import { performance } from '../../src/base/timers.js';
 
 const countRefs = () => process.getActiveResourcesInfo().filter((type) => type === 'Timeout').length;
 const nextTick = (everyMs: number) => new Promise<void>((resolve) => atNextTick(everyMs, resolve));
@@ -28,6 +29,20 @@ test('periodic work runs at most once for each tick, until it cancels itself', a
   expect(performance.now() - startedAtMs).toBeGreaterThan(4 * 30);
   await nextTick(100);
   expect(work).toHaveBeenCalledTimes(5);
+});
+
+test('a tick that has run early does not run again', () => {
+  using _ = vi.spyOn(performance, 'now').mockReturnValue(Math.ceil(performance.now() / 100) * 100);
+  const work = vi.fn();
+  const cancel = everyTick(100, work);
+  runTicksEarly(99);
+  expect(work).not.toHaveBeenCalled();
+  runTicksEarly(100);
+  runTicksEarly(199);
+  expect(work).toHaveBeenCalledOnce();
+  runTicksEarly(200);
+  expect(work).toHaveBeenCalledTimes(2);
+  cancel();
 });
 
 test('a tick keeps the process alive only while some of its work asks for that', () => {

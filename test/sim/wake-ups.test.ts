@@ -48,6 +48,17 @@ describe('four workers on one directory', UNTIMED, () => {
     expect(passes).toBeLessThanOrEqual(72);
   });
 
+  it.each([1, 3])('run other periodic work early only during a rest (%i peers)', async (peers) => {
+    const { stage, active, standby } = await idleStore({ peers });
+    const spies = [active.process as Process, standby].map(({ clock }) => {
+      const spy = vi.fn();
+      clock.runTicksEarly = spy;
+      return spy;
+    });
+    await stage.wait(1_400);
+    expect(spies.map(({ mock }) => mock.calls.length > 0)).toEqual([peers === 1, peers === 1]);
+  });
+
   it('need few maintenance passes for 100 writes a second', async () => {
     const { stage, standby, count } = await idleStore();
     await stage.write(standby.peer, 50);

@@ -1,3 +1,4 @@
+import { REST_HEARTBEAT_MS_MAX } from '../../raft/limits.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 
@@ -11,6 +12,7 @@ const MAINTENANCE_MS = { changed: 25, steady: 100, idle: 400 } as const;
 export class Alarm {
   readonly #clock: Clock;
   readonly #tick: (maintains: boolean) => void;
+  readonly #isResting: () => boolean;
   #atMs = Number.POSITIVE_INFINITY;
   #maintainAtMs = 0;
   /** The shortest maintenance delay that was requested since the last pass. */
@@ -22,10 +24,14 @@ export class Alarm {
   #stopped = false;
   #cancel = (): void => {};
 
-  /** @param tick - Each tick clears all requested times, so it must call {@link set} again for those still needed. */
-  constructor(clock: Clock, tick: (maintains: boolean) => void) {
+  /**
+   * @param tick - Each tick clears all requested times, so it must call {@link set} again for those still needed.
+   * @param isResting - Whether all shards rest (rule E16). The thread's other periodic work then runs with these ticks.
+   */
+  constructor(clock: Clock, tick: (maintains: boolean) => void, isResting: () => boolean) {
     this.#clock = clock;
     this.#tick = tick;
+    this.#isResting = isResting;
   }
 
   /** The time of the next tick, as measured by `Clock.now`. */
@@ -82,6 +88,7 @@ export class Alarm {
     this.#cancel = this.#clock.after(Math.max(1, Math.ceil(this.#atMs - this.#clock.now())), () => {
       this.#isSleeping = false;
       this.#clock.defer(() => this.#run());
+      if (this.#isResting()) this.#clock.runTicksEarly?.(REST_HEARTBEAT_MS_MAX);
     });
   }
 

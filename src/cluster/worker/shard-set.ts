@@ -127,7 +127,11 @@ export class ShardSet {
     this.#reports = new LeaderReports(platform.clock);
     const { snapshotLogBytes, dir } = setup.settings;
     this.#budget = new LogBudget(snapshotLogBytes, setup.shards.length, dir !== undefined);
-    this.alarm = new Alarm(platform.clock, (maintains) => this.#guard(() => this.#tick(maintains)));
+    this.alarm = new Alarm(
+      platform.clock,
+      (maintains) => this.#guard(() => this.#tick(maintains)),
+      () => this.#isResting,
+    );
     this.logDriver = new LogDriver({
       logs: platform.logs(setup.shards[0]?.keyspace),
       clock: platform.clock,
@@ -652,6 +656,11 @@ export class ShardSet {
     this.disk.recordSyncs();
     this.#diskWaits.checkOwn(now);
     for (const { driver } of this.#shards.values()) this.#diskWaits.checkSpace(driver);
+  }
+
+  get #isResting(): boolean {
+    for (const { driver } of this.#shards.values()) if (!driver.raft.isResting) return false;
+    return this.#shards.size > 0;
   }
 
   #tick(maintains: boolean): void {
