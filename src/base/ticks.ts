@@ -38,6 +38,8 @@ export function atNextTick(everyMs: number, work: () => void, ref = true): () =>
   return () => {
     tick.jobs.delete(job);
     if (![...tick.jobs].some((other) => other.ref)) tick.timer.unref();
+    // The last store of a test may have closed, and test runners report even an unreferenced timer as a leak.
+    if (tick.jobs.size === 0 && ticks.get(dueMs) === tick) removeTick(dueMs, tick);
   };
 }
 
@@ -72,6 +74,11 @@ function newTick(dueMs: number, delayMs: number): Tick {
   return tick;
 }
 
+function removeTick(dueMs: number, tick: Tick): void {
+  clearTimeout(tick.timer);
+  ticks.delete(dueMs);
+}
+
 function runTick(dueMs: number): void {
   const tick = ticks.get(dueMs);
   if (tick === undefined) return;
@@ -83,7 +90,6 @@ function runTick(dueMs: number): void {
   } finally {
     // If a job has thrown and the application survives uncaught exceptions, the other jobs must still run.
     if (tick.jobs.size > 0) setTimeout(() => runTick(dueMs), 0);
-    else ticks.delete(dueMs);
-    clearTimeout(tick.timer);
+    else removeTick(dueMs, tick);
   }
 }
