@@ -73,6 +73,8 @@ export interface AttemptRunner<T> {
   /** The reply after the timeout. */
   readonly nothing: T;
   run(request: Request): T | Promise<T>;
+  /** See {@link Executor.findsNothing}. */
+  readonly findsNothing?: Executor['findsNothing'];
   /** Whether the attempt found nothing. */
   isNothing(reply: T): boolean;
   /** Returns the reply as a value. Throws if the reply is an error. */
@@ -124,6 +126,11 @@ export interface Executor extends RequestRunner {
   readonly yields?: boolean;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockingExecutor;
+  /**
+   * With a log: returns true if a linearizable read shows immediately that a blocking pop from `keys` would find
+   * nothing, and the pop would overtake no write of its caller (rule D5).
+   */
+  findsNothing?(request: Request, keys: readonly Argument[]): boolean;
 }
 
 /**
@@ -175,6 +182,8 @@ export interface EncodedExecutor {
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */
   batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
+  /** See {@link Executor.findsNothing}. `mayHaveWrites`: whether a pending write can belong to the same connection. */
+  findsNothing?(request: Request, keys: readonly Argument[], mayHaveWrites: boolean): boolean;
   /** With a log: whether it would refuse this command or transaction now, because of full disks. */
   refuses?(requests: readonly Request[]): boolean;
   /** With a log: calls `read` after a read barrier, with a reader that needs no lease. */

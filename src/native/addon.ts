@@ -168,6 +168,11 @@ export interface NativeHandle<B extends string | Buffer = string | Buffer> exten
     socket: number,
     database: number,
   ): number;
+  /**
+   * Returns true if the blocking pop `argv` would return neither an element of `keys` nor an error. The handle checks
+   * this as it does any read, but counts no misses and publishes no `keymiss`. A locked key never counts as missing.
+   */
+  findsNothing(argv: readonly Argument[], keys: readonly Argument[]): boolean | undefined;
   /** Releases the handle. Its functions then throw `CLOSED`. */
   release(): void;
 }

@@ -173,6 +173,21 @@ pub fn writes(argv: Args<'_>, version: u16) -> bool {
     resolve(split_database(argv).1, version).is_ok_and(|spec| spec.write)
 }
 
+/// Whether a blocking pop from `keys` would return neither an element nor an error. Unlike `EXISTS`, this counts no
+/// misses and publishes no `keymiss`.
+pub fn pops_nothing(keyspace: &Keyspace, database: Database, argv: Args<'_>, keys: &[&[u8]]) -> bool {
+    let Ok(spec) = resolve(argv, LOCAL) else {
+        return false;
+    };
+    let is_full = |used| used >= keyspace.budget_bytes();
+    if spec.grows(argv) && keyspace.limited_bytes().is_some_and(is_full) {
+        return false;
+    }
+    let mut db = keyspace.db(Scope::Keys(keys));
+    db.select(database);
+    super::upstream::check_write(&db, spec, argv).is_ok() && !keys.iter().any(|key| db.exists(key))
+}
+
 /// Runs a request at the present time of the keyspace.
 ///
 /// # Errors

@@ -37,7 +37,8 @@ pub use crate::keyspace::OUT_OF_MEMORY;
 pub use cost::Cost;
 pub use database::{origin_of, parse_database, split_database};
 pub use execute::{
-    KeyList, execute, execute_by, execute_now, execute_resolved, find, grows, known, resolve, writes,
+    KeyList, execute, execute_by, execute_now, execute_resolved, find, grows, known, pops_nothing, resolve,
+    writes,
 };
 pub use families::rdb::{reload, restore_loaded};
 pub use inline::{is_inline, is_inline_script};

@@ -78,7 +78,7 @@ impl MachineState {
     }
 
     /// Whether the read lease allows a read at `now_ns` (rule F4). `keys` returns the keys of the read, or `None` if
-    /// they are not all known.
+    /// they are not all known. With `asks`, the read also requests or renews the lease (rule F7).
     ///
     /// The caller must read the clock before this call, and the keys after it. At `now_ns`, each write that any caller
     /// has seen was applied or marked here. If the thread pauses afterwards, it only reads a newer state.
@@ -87,9 +87,15 @@ impl MachineState {
         &self,
         keyspace: &Keyspace,
         now_ns: u64,
+        asks: bool,
         keys: impl FnOnce() -> Option<K>,
     ) -> bool {
-        self.ask_for_read_lease(now_ns)
+        let has_lease = if asks {
+            self.ask_for_read_lease(now_ns)
+        } else {
+            self.has_read_lease(now_ns)
+        };
+        has_lease
             && self.dirty_keys.get().is_some_and(|dirty_keys| {
                 let applied = self.applied.load(Ordering::Acquire);
                 dirty_keys.allow(keyspace, applied, keys().as_ref().map(K::as_ref))
@@ -103,6 +109,11 @@ impl MachineState {
         if !self.has_demand.load(Ordering::Relaxed) {
             self.has_demand.store(true, Ordering::Relaxed);
         }
+        self.has_read_lease(now_ns)
+    }
+
+    #[inline]
+    fn has_read_lease(&self, now_ns: u64) -> bool {
         now_ns < self.read_lease_until_ns.load(Ordering::Acquire)
     }
 
@@ -155,7 +166,7 @@ mod tests {
     #[test]
     fn a_read_lease_holds_strictly_before_its_end_and_each_attempt_is_a_demand() {
         let (gate, keyspace) = (MachineState::default(), Keyspace::with_log_clock(0));
-        let allows = |now_ns| gate.read_lease_allows(&keyspace, now_ns, || Some([b"key".as_slice()]));
+        let allows = |now_ns| gate.read_lease_allows(&keyspace, now_ns, true, || Some([b"key".as_slice()]));
         assert!(!gate.take_demand() && !allows(0));
         assert!(gate.take_demand() && !gate.take_demand());
         gate.dirty_keys().restart(0);

@@ -158,7 +158,7 @@ mod tests {
             let Registered {
                 keyspace, machine, ..
             } = &*self.registered;
-            machine.read_lease_allows(keyspace, 0, || keys)
+            machine.read_lease_allows(keyspace, 0, true, || keys)
         }
 
         /// Returns the keys among `a`, `b` and `c` that cannot be read.

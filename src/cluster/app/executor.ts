@@ -128,6 +128,20 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
 
 const isOutOfSpace = (client: ShardClient): boolean => client.isOutOfSpace;
 
+/** See {@link EncodedExecutor.findsNothing}. */
+function findsNothing(
+  deps: ExecutorDeps,
+  request: Request,
+  keys: readonly Argument[],
+  mayHaveWrites: boolean,
+): boolean {
+  const clients = clientsOf(deps, routeOf(request.argv, request.command, deps.clients.length));
+  // With a full disk, the client could never pop an element, so it gets `DISK_FULL` instead of waiting (rule X7).
+  if (clients.some(isOutOfSpace)) return false;
+  if (mayHaveWrites && clients.some((client) => client.pending > 0)) return false;
+  return deps.linearizable.findsNothing(addressedArgv(request), keys) === true;
+}
+
 export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes: boolean): Promise<R> {
   const { requests, route } = operation;
   const clients = clientsOf(deps, route, requests[0]?.shards);
@@ -269,6 +283,11 @@ export class ReplicatedExecutor implements Executor {
     }
   }
 
+  findsNothing(request: Request, keys: readonly Argument[]): boolean {
+    this.#check(request.argv);
+    return findsNothing(this.#deps, request, keys, true);
+  }
+
   async transaction(requests: readonly Request[]): Promise<ReplyValue[]> {
     this.#check(requests.flatMap(addressedArgv));
     const operation: Operation<ReplyValue> = {
@@ -332,6 +351,10 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     // This throws for a command on all shards, and for requests that fail with `CROSSSLOT` anyway.
     const route = attempt(() => routeOfAll(requests, clients.length)) ?? 'all';
     return clientsOf(this.#deps, route).every(isOutOfSpace);
+  }
+
+  findsNothing(request: Request, keys: readonly Argument[], mayHaveWrites: boolean): boolean {
+    return findsNothing(this.#deps, request, keys, mayHaveWrites);
   }
 
   batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined {

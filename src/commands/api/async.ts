@@ -59,7 +59,10 @@ export class AsyncCommands<B extends Bulk> {
     this.#executor = meter.around(executor);
     this.#bytes = bytes;
     // The attempts of a blocking command are not calls of their own.
-    this.#runner = valueRunner(executor.reads, bytes, (request) => executor.execute(request));
+    this.#runner = {
+      ...valueRunner(executor.reads, bytes, (request) => executor.execute(request)),
+      findsNothing: executor.findsNothing?.bind(executor),
+    };
   }
 
   /**

@@ -8,6 +8,8 @@
  * sent yet, because there is no leader, is withdrawn. Attempts of commands that only read are ignored, except that
  * a timeout waits up to {@link FIRST_ATTEMPT_MS} for the first one.
  *
+ * With a log, the first attempt of a pop ends as a read if that shows its keys to be missing (rule D5).
+ *
  * Clients with the same command and keys make their attempts at the same time. The client that came first gets the first
  * element, whichever attempt finds it: the two clients exchange their attempts.
  */
@@ -199,6 +201,10 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     this.#attempt = attempt;
     try {
       const request = { ...this.#request.requestFor(positions), database: this.#runner.database, attempt };
+      if (reason === 'first' && this.#findsNothing(request)) {
+        this.#replied(this.#runner.nothing, false);
+        return true;
+      }
       const reply = this.#runner.run(request);
       if (reply instanceof Promise) {
         reply.then(
@@ -213,6 +219,15 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
       this.#settle(() => this.#reject(error));
     }
     return true;
+  }
+
+  /**
+   * Whether a pop needs no log entry. This is only for its first attempt. A later one has to hold the client's place in
+   * the log, or an `RPOP` that follows a push would take the client's element.
+   */
+  #findsNothing(request: Request): boolean {
+    const { kind, keys } = this.#request;
+    return (kind === 'list' || kind === 'zset') && (this.#runner.findsNothing?.(request, keys) ?? false);
   }
 
   #replied(reply: T, afterPush: boolean): void {

@@ -42,6 +42,8 @@ export function blockedRequest(
   client: Client,
 ): Blocked {
   const { protocol, database } = client;
+  // The dispatcher has awaited all earlier requests, except for other waits from `HOLDFAST.BLOCK`, such as a `BLMOVE`.
+  const mayHaveWrites = client.blocking.requests.size > 0;
   const runner: AttemptRunner<Encoded> = {
     handle: executor.handle,
     // A client that took over a patient attempt would lose its timeout.
@@ -49,6 +51,7 @@ export function blockedRequest(
     database,
     nothing: protocol === 2 ? '*-1\r\n' : '_\r\n',
     run: (attempt) => executor.execute({ ...attempt, database }, protocol, 'quickest'),
+    findsNothing: (attempt, keys) => executor.findsNothing?.(attempt, keys, mayHaveWrites) ?? false,
     isNothing: (reply) => NOTHING.includes(reply),
     valueOf: decodeOrThrow,
     hasGone: () => client.connection.hasGone(),

@@ -187,6 +187,9 @@ describe('across leader changes', () => {
     waits?.catch(() => {});
     await waiting(follower);
     for (const name of cluster.names) if (name !== follower?.name) await cluster.stop(name);
+    // While a lease lasts, the pop would find its key missing, and wait like the first one.
+    const read = () => follower?.get('other').catch(({ code }) => code);
+    await expect.poll(read, { timeout: 20_000 }).toBe('NO_QUORUM');
     const error = await follower?.blpop('other').catch((thrown) => thrown);
     expect(error).toBeInstanceOf(HoldfastError);
     expect(error.code).toBe('NO_QUORUM');

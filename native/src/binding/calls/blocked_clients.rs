@@ -2,20 +2,23 @@
 //! it is terminated.
 
 use crate::binding::calls::handle::{Call, Handle, add_function, registered};
+use crate::binding::calls::partial::confirmed_read;
 use crate::binding::runtime::argument::{self, Accept, ArgBuffer, Requests};
 use crate::binding::runtime::env::thread_state;
 use crate::binding::runtime::failure::{Failure, Outcome};
 use crate::binding::runtime::js::{array, boolean, integer, number, undefined};
-use crate::command::parse_database;
 use crate::command::route::shard_of;
+use crate::command::{parse_database, pops_nothing, split_database};
 use crate::keyspace::blocking::{Kind, Reason, WAITERS_MAX, WaiterId, WakeupSocket};
 use crate::keyspace::registry::Registered;
 use crate::platform::into_descriptor;
+use crate::reply::Reply;
 use crate::status::Status;
 use napi_sys::{napi_env, napi_value};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;
+use std::slice;
 use std::sync::Arc;
 
 const NO_SOCKET: Failure = Failure::Condition("IO", "this thread has no wake-up socket with this id");
@@ -184,7 +187,31 @@ fn add_waiter(call: &Call<'_, 5>) -> Outcome {
     number(env, id as f64)
 }
 
-/// Adds the function to the object of the handle.
+/// Returns true if a read that this handle allows shows that a blocking pop would find nothing (rule D5). The arguments
+/// are the request and the keys that it pops from, which belong to one shard.
+fn finds_nothing(call: &Call<'_, 2>) -> Outcome {
+    let mut requests = Requests::default();
+    requests.read(call.env, call.args[0], "argv")?;
+    requests.read(call.env, call.args[1], "keys")?;
+    let args = requests.all_args();
+    let [request, keys @ [first, ..]] = requests.split(&args)[..] else {
+        return Err(Failure::Range("keys must not be empty".into()));
+    };
+    let (database, argv) = split_database(request);
+    let shard = call.handle.shard(first)?;
+    let reply = confirmed_read(slice::from_ref(&*shard), || {
+        // Every write waits for a leaseholder, which costs more than the log entries that a lease would save (rule F7).
+        let asks = false;
+        let Some(_permit) = call.handle.mode.permit_asking(&shard, asks, || Some(keys)) else {
+            return Ok(None);
+        };
+        Ok(pops_nothing(&shard.keyspace, database, argv, keys).then_some(Reply::Null))
+    })?;
+    boolean(call.env, reply.is_some())
+}
+
+/// Adds the functions to the object of the handle.
 pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result<(), Failure> {
-    add_function(env, object, c"addWaiter", add_waiter, handle)
+    add_function(env, object, c"addWaiter", add_waiter, handle)?;
+    add_function(env, object, c"findsNothing", finds_nothing, handle)
 }

@@ -71,6 +71,17 @@ impl Mode {
         shard: &Registered,
         keys: impl FnOnce() -> Option<K>,
     ) -> Option<Permit<'_>> {
+        self.permit_asking(shard, true, keys)
+    }
+
+    /// Like [`Mode::permit`], but a follower requests a read lease only if `asks` is set.
+    #[inline]
+    pub fn permit_asking<'a, K: AsRef<[&'a [u8]]>>(
+        self,
+        shard: &Registered,
+        asks: bool,
+        keys: impl FnOnce() -> Option<K>,
+    ) -> Option<Permit<'_>> {
         let Registered {
             machine, keyspace, ..
         } = shard;
@@ -82,7 +93,9 @@ impl Mode {
             Mode::Leased | Mode::Linearizable => match clock::boottime_ns() {
                 now_ns if machine.lease_valid(now_ns) => Some(ReadProof::LeaderLease),
                 _ if self == Mode::Leased => return None,
-                now_ns if machine.read_lease_allows(keyspace, now_ns, keys) => Some(ReadProof::ReadLease),
+                now_ns if machine.read_lease_allows(keyspace, now_ns, asks, keys) => {
+                    Some(ReadProof::ReadLease)
+                }
                 _ => return None,
             },
         };
