@@ -30,7 +30,9 @@ let ranEarlyMs = 0;
  */
 export function atNextTick(everyMs: number, work: () => void, ref = true): () => void {
   const nowMs = performance.now();
-  const dueMs = (Math.floor(Math.max(nowMs + MARGIN_MS, ranEarlyMs) / everyMs) + 1) * everyMs;
+  const intervalMs = Math.ceil(everyMs);
+  const afterMs = Math.max(nowMs + Math.min(MARGIN_MS, intervalMs / 2), ranEarlyMs);
+  const dueMs = (Math.floor(afterMs / intervalMs) + 1) * intervalMs;
   const tick = ticks.get(dueMs) ?? newTick(dueMs, Math.ceil(dueMs - nowMs));
   const job = { work, ref };
   tick.jobs.add(job);

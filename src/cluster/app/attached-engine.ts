@@ -9,6 +9,7 @@ import { memoryEncodedExecutor } from '../../engine/memory-engine.js';
 import { native } from '../../native/addon.js';
 import { KeyspaceClock } from '../../native/keyspace-clock.js';
 import type { StoreStatus } from '../../status/status.js';
+import type { FromWorker } from '../protocol.js';
 import { CallerId } from '../protocol.js';
 import { type OwnOptions, storeStatusOf } from '../store-status.js';
 import { type ReadPath, ReplicatedEncodedExecutor } from './executor.js';
@@ -58,14 +59,16 @@ class AttachedPeer implements AttachedEngine {
       readPath,
     });
     // The RESP server is useless without replies, so throw. The error kills this thread and reaches the application.
-    this.#link.mailbox.listen((error) => {
+    const fail = (error: unknown): never => {
       throw error;
-    });
-    this.#link.connect(port, (notice) => {
+    };
+    const receive = (notice: FromWorker): void => {
       if (notice.type === 'fault')
         this.#fault(new HoldfastError(notice.failure.code, notice.failure.message));
       else this.onChange();
-    });
+    };
+    this.#link.mailbox.listen(fail);
+    this.#link.connect(port, receive, fail);
     port.on('close', () => this.#fault(new HoldfastError('FAULTED', 'a worker exited')));
   }
 

@@ -4,6 +4,7 @@
  * `MessagePort`.
  */
 
+import { logBug } from '../../base/bugs.js';
 import { type HoldfastError, toHoldfastError } from '../../base/errors.js';
 import { setImmediate, setTimeout } from '../../base/timers.js';
 import { wordAt } from '../../disk/byte-cursor.js';
@@ -137,7 +138,12 @@ export class Mailbox implements Channel {
 
   /** Rejects all pending and future requests, and closes the wake-up socket. */
   refuse(error: HoldfastError): void {
-    this.takeReplies();
+    try {
+      this.takeReplies();
+    } catch (error) {
+      // This may be the bug that has faulted the store. The remaining requests must still be rejected.
+      logBug(error);
+    }
     for (const client of this.clients) client.refuse(error);
     this.#stopListening();
     this.#native.close();

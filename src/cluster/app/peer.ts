@@ -363,7 +363,9 @@ export class Peer {
       () => closing.handOffVote(),
       () => closing.uploadFinalWrites(),
       () => closing.replaceNewlyDamagedFiles(),
-      () => this.#finishClose(error),
+      () => this.#becomeClosed(error),
+      () => this.#stopThreads(),
+      () => this.shards.close(),
     ];
     for (const step of steps) {
       try {
@@ -382,13 +384,11 @@ export class Peer {
     for (const client of this.link.mailbox.clients) client.close(error);
   }
 
-  async #finishClose(error: HoldfastError): Promise<void> {
+  async #becomeClosed(error: HoldfastError): Promise<void> {
     // A rescue can start until the phase is `closed`, and stopping the threads would abort it.
-    if (this.#rescued) await this.#rescued;
+    if (this.#rescued) await this.#rescued.catch(logBug);
     this.state.setPhase('closed');
     this.#refuse(error);
-    await this.#stopThreads();
-    this.shards.close();
   }
 
   #withdraw(): void {

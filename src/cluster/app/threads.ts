@@ -8,6 +8,7 @@ import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { deferred, firstEvent, within } from '../../base/wait.js';
 import type { CheckedOptions } from '../../options/open.js';
+import { failureOf } from '../failure.js';
 import type { FromWorker, WorkerSetup } from '../protocol.js';
 import type { PeerPlatform } from './platform.js';
 import type { WorkerLink } from './worker-link.js';
@@ -48,10 +49,11 @@ export class Threads {
     });
     const fault = (message: string, cause?: Error) =>
       onNotice({ type: 'fault', failure: { code: 'FAULTED', message, cause } });
-    this.#link.connect(worker, (notice) => {
+    const receive = (notice: FromWorker): void => {
       if (notice.type === 'stopped') this.#stopped.resolve();
       onNotice(notice);
-    });
+    };
+    this.#link.connect(worker, receive, (error) => onNotice({ type: 'fault', failure: failureOf(error) }));
     worker.on('error', (error) =>
       fault(`a worker failed: ${messageOf(error)}`, isBug(error) ? postableBug(error) : undefined),
     );

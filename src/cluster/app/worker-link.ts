@@ -7,7 +7,6 @@ import { limits } from '../../base/limits.js';
 import { within } from '../../base/wait.js';
 import { NO_REPLY, type SiblingRequest } from '../../engine/engine.js';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
-import { failureOf } from '../failure.js';
 import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
 import type { ShardClient } from './client.js';
 import { DeferredReads } from './deferred-reads.js';
@@ -42,8 +41,12 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
     this.deferredReads = new DeferredReads(keyspaces, this.mailbox, timeoutMs);
   }
 
-  /** Starts listening on the port. `onNotice` receives every message that is not a reply, and a fault after a bug. */
-  connect(port: MessagePort | Worker, onNotice: (notice: FromWorker) => void): void {
+  /** Starts listening on the port. `onNotice` receives every message that is not a reply, and `fail` any exception. */
+  connect(
+    port: MessagePort | Worker,
+    onNotice: (notice: FromWorker) => void,
+    fail: (error: unknown) => void,
+  ): void {
     this.#port = port;
     const { clients } = this.mailbox;
     const handle = (message: FromWorker | LinkMessage): void => {
@@ -60,8 +63,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
       try {
         handle(message);
       } catch (error) {
-        // Catch-all: any error faults the store.
-        onNotice({ type: 'fault', failure: failureOf(error) });
+        fail(error);
       }
     });
   }

@@ -281,7 +281,13 @@ export class DirectoryAccess {
     const { clock, modificationTimes } = this.#platform;
     const dir = this.#dir;
     const run = async () => {
-      const paths = [dir, processesFolder(dir), join(dir, IDENTITY_FILE), lockPath(dir)];
+      const paths = [
+        dir,
+        processesFolder(dir),
+        join(dir, IDENTITY_FILE),
+        lockPath(dir),
+        this.options.ownFile,
+      ];
       // On a hung mount, this async call stalls first, so the synchronous calls below never block the application.
       const times = (await modificationTimes(paths)).join();
       if (this.#cancelUpkeep === undefined) return;

@@ -296,7 +296,7 @@ export class OptionWatch {
 
   /** Removes the file in which this process has published its options. */
   withdraw(): void {
-    if (this.#hasFile) attempt(() => rmSync(this.#fileOf(this.#presence.path), { force: true }));
+    if (this.#hasFile) attempt(() => rmSync(this.ownFile, { force: true }));
     this.#hasFile = false;
   }
 
@@ -323,16 +323,21 @@ export class OptionWatch {
     return join(processesFolder(this.#dir), PREFIX + basename(presenceFile));
   }
 
+  /** The file in which this process publishes its options while it waits for the lock. */
+  get ownFile(): string {
+    return this.#fileOf(this.#presence.path);
+  }
+
   /** Whether the active process can read the current options of this waiting process. A write fails on a full disk. */
   get isPublished(): boolean {
-    return tryRead(this.#fileOf(this.#presence.path)) === JSON.stringify(this.#own);
+    return tryRead(this.ownFile) === JSON.stringify(this.#own);
   }
 
   #publish(): void {
     this.#hasFile = true;
     if (this.isPublished) return;
     attempt(() => {
-      const fd = openPrivateSync(this.#fileOf(this.#presence.path), 'w');
+      const fd = openPrivateSync(this.ownFile, 'w');
       attempt(() => writeSync(fd, JSON.stringify(this.#own)));
       closeSync(fd);
     });

@@ -31,10 +31,9 @@ test.each(['compareOptions', 'restoreFiles'] as const)('a bug in %s faults the s
 
 test('a bug while the replies are settled faults the store', async () => {
   const { store, faults } = await openWatched();
-  using _ = vi
-    .spyOn(Mailbox.prototype, 'takeReplies')
-    .mockImplementationOnce(throwing(new TypeError('planted')));
-  await Promise.allSettled([store.set('key', 'value')]);
+  using _warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  using _ = vi.spyOn(Mailbox.prototype, 'takeReplies').mockImplementation(throwing(new TypeError('planted')));
+  await expect(store.set('key', 'value')).rejects.toMatchObject({ code: 'FAULTED' });
   await expect.poll(() => faults, SOON).toMatchObject([{ code: 'FAULTED' }]);
 });
 
