@@ -52,14 +52,21 @@ export function attempt<T>(work: () => T): T | undefined {
 
 const logged = new Set<string>();
 
-/** The handler of a clean-up, which must go on after any error. Reports each bug once, as a process warning. */
+/** Reports each bug once, as a process warning. The simulator replaces `write`, so that a logged bug fails its schedule. */
+export const bugLog = {
+  write(bug: unknown): void {
+    if (logged.size >= LOGGED_MAX) return;
+    const detail = inspect(bug).split('\n').map(printable).join('\n');
+    if (logged.has(detail)) return;
+    logged.add(detail);
+    process.emitWarning('holdfast has hit a bug and carried on; please report it', {
+      code: 'HOLDFAST_BUG',
+      detail,
+    });
+  },
+};
+
+/** The handler of a clean-up, which must go on after any error. Logs a bug, and ignores an expected error. */
 export function logBug(thrown: unknown): undefined {
-  if (!isBug(thrown) || logged.size >= LOGGED_MAX) return;
-  const detail = inspect(thrown).split('\n').map(printable).join('\n');
-  if (logged.has(detail)) return;
-  logged.add(detail);
-  process.emitWarning('holdfast has hit a bug and carried on; please report it', {
-    code: 'HOLDFAST_BUG',
-    detail,
-  });
+  if (isBug(thrown)) bugLog.write(thrown);
 }

@@ -1,5 +1,7 @@
 /** The transitions of a peer that random schedules rarely reach. */
-import { describe, expect, it, onTestFinished } from 'vitest';
+
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Closing } from '../../src/cluster/app/closing.js';
 import type { Process } from './process.js';
 import { UNTIMED } from './search.js';
 import type { Sharing } from './sharing.js';
@@ -30,6 +32,14 @@ async function opened() {
 const stateOf = ({ engine }: Process) => engine.peer.state;
 
 describe('a simulated peer', UNTIMED, () => {
+  it('fails its schedule with a bug that close() only logs', async () => {
+    const { active, until } = await opened();
+    const bug = new TypeError('planted');
+    using _ = vi.spyOn(Closing.prototype, 'handOffVote').mockRejectedValue(bug);
+    void active.engine.close(Promise.resolve());
+    await expect(until(() => stateOf(active).isIn('closed'))).rejects.toBe(bug);
+  });
+
   it('starts again if the lock becomes free before it has reached the active process', async () => {
     const { sharing, member, until } = await opened();
     const standby = sharing.startStandby(member);

@@ -3,6 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
+import { bugLog } from '../../src/base/bugs.js';
+import { hasErrorCode } from '../../src/base/errors.js';
 import { newestTime } from '../../src/cluster/entry-payload.js';
 import { firstPlacement } from '../../src/cluster/partial/placement-table.js';
 import type { Failure, WorkerEvent } from '../../src/cluster/protocol.js';
@@ -331,7 +333,14 @@ export class World {
 
   /** Runs until the time has come or a promise is broken, which is thrown. */
   async run(until: number, stop: () => boolean = () => false): Promise<void> {
-    await this.scheduler.run(until, () => this.violation !== undefined || stop());
+    const { write } = bugLog;
+    // A checker's violation can be thrown inside a clean-up too.
+    bugLog.write = (bug) => this.failed(hasErrorCode(bug, 'INTERNAL') ? bug.cause : bug);
+    try {
+      await this.scheduler.run(until, () => this.violation !== undefined || stop());
+    } finally {
+      bugLog.write = write;
+    }
     if (this.violation !== undefined) throw this.violation;
   }
 
