@@ -68,7 +68,7 @@ interface Listed {
   readonly snapshots: readonly SnapshotObject[];
   /** The log objects that end at `logsFrom` or later, sorted by `end`. `logsByEnd` indexes the same objects. */
   logs: readonly LogObject[];
-  logsByEnd: ReadonlyMap<string, LogObject>;
+  logsByEnd: ReadonlyMap<string, readonly LogObject[]>;
   logsFrom: EntryId | undefined;
   /** The names of the parts of all snapshots. */
   parts?: ReadonlySet<string>;
@@ -89,6 +89,8 @@ export class ShardHistory {
   readonly #objects: Objects;
   readonly #listed = new Map<number, Listed>();
   readonly #timelines: Map<number, Promise<Timeline | undefined>>;
+  /** The results of `#continuesChain`, by object and index. Without them, nested checks would take exponential time. */
+  readonly #continues = new Map<string, boolean>();
   /** The number of the last timeline that was looked up but does not exist. Retention may have deleted it. */
   missingTimeline: number | undefined;
 
@@ -153,7 +155,7 @@ export class ShardHistory {
       if (snapshot !== undefined) yield { ...snapshot, logId };
       const first = startOf(listed.timeline, this.shard);
       if (first === undefined || compareEntryIds(first, end) !== 0) {
-        const log = await this.#logEndingAt(listed, end);
+        const log = await this.#logEndingAt(listed, end, index);
         if (log === undefined) return;
         yield { ...log, untilIndex: Math.min(index, end.index) };
         end = log.from;
@@ -299,16 +301,34 @@ export class ShardHistory {
   }
 
   /**
-   * Finds the log object that ends at `end`. A week has tens of thousands of log objects, so the first listing starts
+   * Finds the log object that ends at `end`, for a restore up to `index`. A week has tens of thousands of log objects, so the first listing starts
    * at the preceding snapshot.
    */
-  async #logEndingAt(listed: Listed, end: EntryId): Promise<LogObject | undefined> {
+  async #logEndingAt(listed: Listed, end: EntryId, index: LogIndex): Promise<LogObject | undefined> {
     const isListed = listed.logsFrom !== undefined && compareEntryIds(listed.logsFrom, end) <= 0;
     const before = listed.snapshots.findLast((one) => compareEntryIds(one.end, end) < 0);
     // On the first lookup, list only the log objects since the preceding snapshot. A caller that then asks for an older
     // object will probably keep going back, so list the whole log in that case.
     if (!isListed) await this.#listLogs(listed, (listed.logsFrom ? undefined : before?.end) ?? NO_ENTRY);
-    return listed.logsByEnd.get(keyOf(end));
+    const logs = listed.logsByEnd.get(keyOf(end)) ?? [];
+    const last = logs.at(-1);
+    if (logs.length <= 1) return last;
+    // Two processes have uploaded up to the same entry, from different ones. A lost object may precede only one of them.
+    // A copied directory can reuse an entry id, so the checksum must match too.
+    const candidates = logs.filter(({ endCrc }) => endCrc === last?.endCrc).reverse();
+    for (const log of candidates) if (await this.#continuesChain(log, index)) return log;
+    return last;
+  }
+
+  /** Whether the objects before `log` lead back to a snapshot from which the state at `index` can be restored. */
+  async #continuesChain({ name, timeline, from }: LogObject, index: LogIndex): Promise<boolean> {
+    const point = { timeline, end: from, index: Math.min(index, from.index) };
+    const key = `${name} ${point.index}`;
+    const known = this.#continues.get(key);
+    if (known !== undefined) return known;
+    const steps = await this.stepsTo(point).catch(unlessDamaged);
+    this.#continues.set(key, steps !== undefined);
+    return steps !== undefined;
   }
 
   async #listLogs(listed: Listed, from: EntryId): Promise<void> {
@@ -316,7 +336,12 @@ export class ShardHistory {
     const place = { timeline: listed.timeline.number, shard: this.shard };
     const listing = await this.#objects.storage.list(folders.log(place), names.beforeLog(place, from));
     listed.logs = logsIn(listing, place);
-    listed.logsByEnd = new Map(listed.logs.map((log) => [keyOf(log.end), log]));
+    const logsByEnd = new Map<string, LogObject[]>();
+    for (const log of listed.logs) {
+      const key = keyOf(log.end);
+      logsByEnd.set(key, [...(logsByEnd.get(key) ?? []), log]);
+    }
+    listed.logsByEnd = logsByEnd;
     listed.logsFrom = from;
   }
 }

@@ -49,6 +49,28 @@ function backupsOf(
   return Object.assign(backups, { uploads });
 }
 
+describe('two log objects that end at the same entry', () => {
+  it.each([
+    { outcome: 'the longer one is restored', intact: 1, lost: 2, lostCrc: 0, reached: 3 },
+    { outcome: 'the shorter one is restored', intact: 2, lost: 1, lostCrc: 0, reached: 3 },
+    { outcome: 'one with another checksum does not replace it', intact: 1, lost: 2, lostCrc: 7, reached: 1 },
+  ])('if one follows a lost object, $outcome', async ({ intact, lost, lostCrc, reached }) => {
+    const memory = await started(1);
+    const place = { timeline: memory.timeline.number, shard: 0 };
+    const [before] = await restorableIn(memory, place.timeline);
+    const start = before?.end ?? { term: 0, index: 0 };
+    const entryAt = (count: number) => ({ term: 9, index: start.index + count });
+    const facts = { wallMs: memory.storage.nowMs, sizeBytes: 1, version: 1 };
+    for (const [from, end, endCrc] of [
+      [start, entryAt(intact), 0],
+      [entryAt(intact), entryAt(3), 0],
+      [entryAt(lost), entryAt(3), lostCrc],
+    ] as const)
+      await memory.storage.put(names.log(place, { ...facts, from, end, endCrc }), Buffer.alloc(1));
+    expect(await restorableIn(memory, place.timeline)).toMatchObject([{ end: entryAt(reached) }]);
+  });
+});
+
 describe('a bug', () => {
   const bug = new TypeError('planted');
   it.each(['put', 'putManifest', 'prune', 'chain'] as const)(
