@@ -36,6 +36,9 @@ import { newestState, versionAt } from './restore-plan.js';
 import { prune, storageTime } from './retention.js';
 import type { ObjectStorage } from './storage/storage.js';
 
+/** Limits how often {@link Archive.chain} reads a shard, because an untrusted archive can list new snapshots forever. */
+const CHAIN_ATTEMPTS = 5;
+
 const PUT_ID_BACK =
   'This object never changes, so put it back from any copy of the archive, or from an older version in the bucket. Otherwise give all peers an empty location as backup.archive: a store that still has its data uploads it there';
 
@@ -278,10 +281,27 @@ export class Archive {
   /**
    * Summarizes the snapshot and log objects needed to restore a shard's newest state. With `sample`, also downloads
    * some of them, and treats a damaged one as missing.
+   *
+   * B10: starts over if a snapshot arrives meanwhile. Retention may then delete the earlier objects between two
+   * requests, and the chain would look broken, or shorter than it is.
    */
   async chain(archiveId: string, { timeline, shard }: Place, sample?: Sample): Promise<Chain> {
     const objects = this.#objects(archiveId);
-    const history = new ShardHistory(objects, shard);
+    for (let attempt = 0; attempt < CHAIN_ATTEMPTS; attempt++) {
+      const history = new ShardHistory(objects, shard);
+      // Only the first attempt downloads, because a slow sample could be overtaken every time.
+      const chain = await this.#summarize(objects, history, timeline, attempt === 0 ? sample : undefined);
+      if (!(await history.hasNewSnapshot(timeline))) return chain;
+    }
+    throw new HoldfastError('IO', `shard ${shard} in ${objects.location} keeps changing while it is read`);
+  }
+
+  async #summarize(
+    objects: Objects,
+    history: ShardHistory,
+    timeline: number,
+    sample?: Sample,
+  ): Promise<Chain> {
     const tip = await history.tip(timeline);
     const steps = tip && (await history.stepsTo(tip).catch(unlessDamaged));
     const logs = steps?.filter((step) => step.kind === 'log') ?? [];

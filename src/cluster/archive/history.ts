@@ -122,6 +122,16 @@ export class ShardHistory {
     return end && { timeline: number, end, index: end.index };
   }
 
+  /** Whether timeline `number` now has a snapshot that is not in the cached listing. */
+  async hasNewSnapshot(number: number): Promise<boolean> {
+    const known = new Set((await this.#list(number)).snapshots.map(({ name }) => name));
+    // The cached listing of a missing timeline is empty, so all its snapshots would look new.
+    if (this.missingTimeline === number) return false;
+    const place = { timeline: number, shard: this.shard };
+    const listing = await this.#objects.storage.list(folders.snapshots(place));
+    return snapshotsIn(listing, place).some(({ name }) => !known.has(name));
+  }
+
   /** Returns the cluster version of the shard's newest objects in timeline `number`, or 0 if there are none. */
   async newestVersion(number: number): Promise<number> {
     const listed = await this.#list(number);

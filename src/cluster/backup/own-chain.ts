@@ -24,8 +24,6 @@ export interface OwnChain {
   readonly audits: Task;
   state?: Chain;
   lateObjects?: LateObjects;
-  /** The number of snapshots that were published. */
-  snapshots: number;
   /**
    * Set when an archived object is missing, damaged or from another store. Cleared once a new snapshot supersedes it.
    */

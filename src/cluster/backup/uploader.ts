@@ -296,7 +296,7 @@ export class Uploader {
     if (!isResponsible || this.#chain?.target !== target || this.#chain?.term !== term) void this.stop();
     if (!isResponsible || target === undefined) return;
     const task = () => new Task(clock, this.#deps);
-    this.#chain ??= { target, term, links: task(), parts: task(), audits: task(), snapshots: 0 };
+    this.#chain ??= { target, term, links: task(), parts: task(), audits: task() };
     this.#continue(this.#chain);
   }
 
@@ -505,14 +505,12 @@ export class Uploader {
     const { shard, clock } = this.#shard;
     const { archiveId, timeline } = chain.target;
     const { objects, bytes } = this.#deps.audit;
-    const { snapshots } = chain;
     // If the request below fails, retry after one manifest period instead of a full audit period.
     this.#auditAtMs = clock.now() + MANIFEST_INTERVALS * this.#deps.options.intervalMs;
     const sample = { objects, bytes, seed: clock.random32() };
     const found = await this.#deps.archive.chain(archiveId, { timeline, shard }, sample);
     this.#auditAtMs = clock.now() + this.#deps.audit.everyMs;
-    // Ignore the result if a snapshot was published meanwhile: retention may have deleted the audited objects.
-    if (chain !== this.#chain || chain.state === undefined || chain.snapshots !== snapshots) return;
+    if (chain !== this.#chain || chain.state === undefined) return;
     if (!found.isRestorable || compareEntryIds(found.tip, expected.tip) < 0) this.#noteDamage(chain);
     // Another process has uploaded newer entries. The next tick checks whether they match the local log.
     else if (!chain.links.isRunning && compareEntryIds(found.tip, chain.state.tip) > 0) chain.state = found;
@@ -650,7 +648,6 @@ export class Uploader {
     const tip = compareEntryIds(facts.end, state.tip) > 0 ? facts.end : state.tip;
     chain.stored = chain.damage = undefined;
     this.#unfinished.delete(upload);
-    chain.snapshots++;
     this.#failedSnapshots = 0;
     chain.state = {
       tip,

@@ -2,6 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { ABANDONED_MS } from '../../../src/cluster/archive/abandoned-parts.js';
+import { Archive } from '../../../src/cluster/archive/archive.js';
 import { ShardHistory } from '../../../src/cluster/archive/history.js';
 import { names, OBJECT_BYTES } from '../../../src/cluster/archive/layout.js';
 import { Timelines } from '../../../src/cluster/archive/timelines.js';
@@ -68,6 +69,53 @@ describe('two log objects that end at the same entry', () => {
     ] as const)
       await memory.storage.put(names.log(place, { ...facts, from, end, endCrc }), Buffer.alloc(1));
     expect(await restorableIn(memory, place.timeline)).toMatchObject([{ end: entryAt(reached) }]);
+  });
+});
+
+describe('a check of the chain', () => {
+  const place = { timeline: 1, shard: 0 };
+  const sample = { seed: 0, objects: 64, bytes: OBJECT_BYTES };
+
+  /** Reads the chain as another process does, and awaits `delay` before each request. */
+  function chainOf({ storage, objects }: MemoryArchive, delay: (name: string) => Promise<void>) {
+    const slow = Object.assign(Object.create(storage), {
+      get: (name: string) => delay(name).then(() => storage.get(name)),
+      list: (folder: string, after?: string) => delay(folder).then(() => storage.list(folder, after)),
+    });
+    return new Archive(slow, OPTIONS).chain(objects.id, place, sample);
+  }
+
+  /** Publishes a snapshot, and deletes all earlier objects of the shard. */
+  async function replaceChain(memory: MemoryArchive): Promise<void> {
+    await memory.run(8 * DAY_MS);
+    await memory.archive.prune(memory.target, OPTIONS.retentionMs, memory.storage.nowMs);
+    expect(memory.storage.names(/\/(log|snapshots)\//)).toHaveLength(1);
+  }
+
+  it.each([
+    { request: 'lists the log', pattern: /log\/$/, days: 5 },
+    { request: 'lists the log of a shard without a snapshot', pattern: /log\/$/, days: 1 },
+    { request: 'lists the parts', pattern: /parts\/$/, days: 5 },
+    { request: 'downloads a part', pattern: /parts\/./, days: 5 },
+    { request: 'downloads a log object', pattern: /log\/./, days: 5 },
+  ])('follows a new snapshot if retention runs before it $request', async ({ pattern, days }) => {
+    const memory = await started(1);
+    await memory.work(days * DAY_MS);
+    const { tip } = await memory.archive.chain(memory.objects.id, place);
+    let replaced: Promise<void> | undefined;
+    const found = await chainOf(memory, async (name) => {
+      if (pattern.test(name)) replaced ??= replaceChain(memory);
+      await replaced;
+    });
+    expect(found).toMatchObject({ isRestorable: true, tip, snapshotIndex: tip.index });
+  });
+
+  it('gives up without claiming damage if snapshots keep arriving', async () => {
+    const memory = await started(1);
+    const found = chainOf(memory, async (name) => {
+      if (name.endsWith('/log/')) await replaceChain(memory);
+    });
+    await expect(found).rejects.toMatchObject({ code: 'IO' });
   });
 });
 
