@@ -2,6 +2,7 @@
 
 import type { BootstrapRecord } from '../disk/identity.js';
 import type { ShardId } from '../engine/router.js';
+import type { PageRequest } from '../native/addon-read-lease.js';
 import { encodeFrame, FrameKind } from '../net/codec/frame.js';
 import { encodeMessage } from '../net/codec/message-codec.js';
 import type { Hello } from '../net/handshake.js';
@@ -137,6 +138,8 @@ export function workOf({ name, report }: ConnectedPeer): Work[] {
 
 /** The connections to other peers. Messages can be lost. */
 export interface Network {
+  /** On a standby: asks the active process for its commit pages (rule F9). Throws `IO`. */
+  requestPages?(): PageRequest | undefined;
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
   /** What this process has last reported about its own disk. */
   readonly roster?: Pick<Report, 'diskWait'>;

@@ -123,6 +123,7 @@ function shardOf(name: string): ShardStatus {
     lastIndex: 0,
     hasLeaderLease: true,
     hasReadLease: false,
+    hasCommitPage: false,
     isReady: true,
     silentMs: 0,
     logBytes: 0,

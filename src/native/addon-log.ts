@@ -188,6 +188,8 @@ export interface NativeLogCaller {
   ): void;
   /** F8: requests the outcome `reply` when reads from before the time `at` may run, or else `gone`. */
   waitAsLeaseholder(shard: number, id: number, at: number): void;
+  /** F12: whether a read of this process has found an intent whose write it has not applied yet. */
+  awaitsIntent(shard: number): boolean;
   /** Wakes the shard worker, unless it has already taken the requests. */
   wake(): void;
   /** Copies blocks of replies to `into`, and returns their size. Returns a larger block itself. */
@@ -199,5 +201,5 @@ export interface NativeLogCaller {
 export interface NativeReplicatedLog {
   /** With `isStepped`, the log leaves each entry to the driver and reads no real time, as a simulation needs it. */
   logsOpen(keyspace: number | undefined, isStepped: boolean): NativeLogs;
-  logCallerOpen(keyspace: number, caller: number): NativeLogCaller;
+  logCallerOpen(keyspaces: readonly number[], caller: number): NativeLogCaller;
 }

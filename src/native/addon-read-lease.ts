@@ -1,4 +1,4 @@
-/** The native functions for read leases. See `native/src/binding/read_lease.rs`. */
+/** The native functions for read leases and commit pages. See `read_lease.rs` and `commit_page.rs` in `native/src/binding/`. */
 
 /** The linearizable reads of one shard in this process, by the reason why they could use its memory. */
 export interface ReadCounts {
@@ -6,8 +6,27 @@ export interface ReadCounts {
   readonly leaderLease: number;
   /** This process was a follower, and held a read lease. */
   readonly readLease: number;
+  /** This process was a standby, and read through the commit page of its directory's active process. */
+  readonly commitPage: number;
   /** The read had waited for a round trip to the leader, or from the leader to a majority. */
   readonly barrier: number;
+}
+
+/** The commit pages that a voter offers, at most one for each shard. */
+export interface NativeCommitPages {
+  /** Sends the pages over a connected socket, without blocking. A `refusal` becomes the receiver's error. Throws `IO`. */
+  send(socket: number, refusal: string): void;
+  /** Attaches the state machine `id` to the open page with `name`. Returns false if there is none. */
+  attach(id: number, name: string): boolean;
+  /** Releases the pages that no state machine uses. */
+  close(): void;
+}
+
+/** A standby's connection to the socket on which its voter offers commit pages. */
+export interface PageRequest {
+  /** Returns null until the voter has replied. Throws `IO`. */
+  receive(): NativeCommitPages | null;
+  close(): void;
 }
 
 /** `id` is that of a state machine. All of these functions also work while it executes an entry on another thread. */
@@ -22,4 +41,21 @@ export interface NativeReadLease {
   machineTakeDemand(id: number): boolean;
   /** Returns the number of reads since the state machine was created. */
   machineReads(id: number): ReadCounts;
+  /**
+   * Opens a commit page in which all keys are dirty up to `commit`. Without `isShared`, only this process can attach.
+   * Throws `IO`.
+   */
+  machineOpenPage(id: number, name: string, commit: number, isShared: boolean): void;
+  /** On the voter, sets until when the page serves reads, in milliseconds of the lease clock. 0 stops them. */
+  machineRenewPage(id: number, untilMs: number): void;
+  /** Closes the page on the voter, and detaches from it on a standby. */
+  machineDropPage(id: number): void;
+  /** Whether the state machine has a page that its voter has not closed. */
+  machineHasOpenPage(id: number): boolean;
+  /** For the simulator: replaces the lease clock by which reads and intents are judged, until the next call. */
+  machineSimulateClock(id: number, nowMs: number): void;
+  /** Returns the pages that these state machines have opened. */
+  commitPagesOf(ids: readonly number[]): NativeCommitPages;
+  /** Connects to the socket at `path`, without blocking. Throws `IO`. */
+  commitPagesRequest(path: string): PageRequest;
 }

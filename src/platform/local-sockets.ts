@@ -46,6 +46,8 @@ export function checkedSocketPath(given: unknown, absolute: string, name: string
 }
 
 const SOCKET = 'socket';
+/** No longer than `SOCKET`, so that both paths fit or neither does. */
+const PAGES = 'pages';
 
 /** The socket that belongs to a private folder. Only a process that can read the folder can use it. */
 export class FolderSocket {
@@ -83,6 +85,11 @@ export class FolderSocket {
       this.#folder = openSync(folder, 'r');
       this.path = `/proc/self/fd/${this.#folder}/${SOCKET}`;
     }
+  }
+
+  /** Like {@link path}, for the folder's other socket, through which processes on Linux share memory. */
+  get pagesPath(): string {
+    return join(dirname(this.path), PAGES);
   }
 
   /** Whether other processes still find this socket. They do not after its file or the folder was removed. */

@@ -35,6 +35,7 @@ export class Core {
   readonly time: () => Uint8Array;
   readonly leaseReads: boolean;
   readonly allowsRest: (leader: MemberId) => boolean;
+  readonly sharesPageWith: (follower: MemberId) => boolean;
   /** Starts each line with the current term. */
   readonly debug: Debug | undefined;
   readonly log: Log;
@@ -63,6 +64,7 @@ export class Core {
     this.time = options.time ?? (() => NO_TIME);
     this.leaseReads = options.leaseReads ?? true;
     this.allowsRest = options.allowsRest ?? (() => false);
+    this.sharesPageWith = options.sharesPageWith ?? (() => false);
     const { debug, nameOf = () => undefined, remarkOn = () => undefined } = options;
     this.debug = debug && ((line) => debug(`term ${this.term}: ${line}`));
     this.#peerInfo = { nameOf, remarkOn };

@@ -19,6 +19,8 @@ export class Follower {
   readonly readLease: ReadLease;
   /** When the next heartbeat of a resting leader is due at the latest, or 0 (rule E16). */
   leaderRestsUntil: Milliseconds = 0;
+  /** Whether this standby reads through a commit page, which a resting leader would let lapse (rule F9). */
+  wantsHeartbeats = false;
   /** `sentAt` of the newest message from this term's leader. */
   #leaderSentAt: Milliseconds = 0;
   /**
@@ -87,7 +89,7 @@ export class Follower {
       readRound: message.readRound,
       repliedAt: now,
       wantsLease: this.readLease.request(),
-      allowsRest: this.#core.allowsRest(message.from),
+      allowsRest: !this.wantsHeartbeats && this.#core.allowsRest(message.from),
       ...hosting.request(),
       isReplaying: this.#isReplaying,
     });

@@ -68,6 +68,11 @@ export class Grants {
     return [...this.#grants.keys()];
   }
 
+  /** Whether `id` is among the {@link leaseholders}. */
+  has(id: MemberId): boolean {
+    return this.#grants.has(id);
+  }
+
   #set(id: MemberId, grant: Grant | undefined): void {
     const { size } = this.#grants;
     if (grant === undefined) this.#grants.delete(id);

@@ -339,7 +339,7 @@ export class Leadership {
       this.#heartbeat();
       this.extendLease();
     }
-    this.replication.supply();
+    this.replication.supply(this.#grants);
     log.set(Condition.transferring, this.#isTransferring);
     // A lease that outlasts the next heartbeat can be extended then. Otherwise, and during a transfer, any
     // acknowledgement may be the one we are waiting for, so the native log has to report each of them.

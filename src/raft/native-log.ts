@@ -70,8 +70,11 @@ export const Condition = {
   logExceedsData: 1 << 12,
 } as const;
 
-/** What a follower may receive: nothing (rules E12 and H1), entries, or only a snapshot (rule H7). */
-export const Supply = { nothing: 0, entries: 1, snapshot: 2 } as const;
+/**
+ * What a follower may receive: nothing (rules E12 and H1), entries, only a snapshot (rule H7), or only the entries that
+ * the leader has applied (rule F11).
+ */
+export const Supply = { nothing: 0, entries: 1, snapshot: 2, applied: 3 } as const;
 
 /** A copy of an entry, with its kind as a numeric code. */
 export interface NativeEntry {

@@ -16,7 +16,7 @@ const FAILED_SNAPSHOTS_MAX = 2;
 export class Progress {
   readonly id: MemberId;
   fields: Float64Array = new Float64Array(0);
-  /** What the native log was last told it may send to this follower: nothing, entries or only a snapshot. */
+  /** What the native log was last told it may send to this follower. */
   supply: number = Supply.nothing;
   /** The number of replies to entries at the last {@link takeReplies}. */
   #replies = 0;
@@ -38,6 +38,8 @@ export class Progress {
   isReplaying = false;
   /** See `HeartbeatReply.allowsRest`. */
   allowsRest = false;
+  /** Whether the follower's latest heartbeat reply requested a read lease. */
+  wantsLease = false;
   /** The follower's self-reported state is stale, and ignored, in replies to heartbeats sent at or before this time. */
   reportedAt: Milliseconds = Number.NEGATIVE_INFINITY;
   /** The number of snapshot transfers that have failed in a row. */

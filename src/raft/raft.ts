@@ -1,4 +1,4 @@
-import { type Configuration, encodeConfiguration, versionOf } from './configuration.js';
+import { type Configuration, electorateOf, encodeConfiguration, versionOf } from './configuration.js';
 import { Core } from './core.js';
 import { Election, type VoteResult } from './election.js';
 import { Follower } from './follower.js';
@@ -218,6 +218,16 @@ export class Raft {
     return { configuration, committed: index <= this.#core.commit };
   }
 
+  /** Whether one voter decides alone, by the newest configuration. */
+  get hasSoleVoter(): boolean {
+    return electorateOf(this.#core.configuration).length === 1;
+  }
+
+  /** The length of a lease that a successor waits out (rule E8), unlike the long one of rules E14 and E16. */
+  get ordinaryLeaseMs(): Milliseconds {
+    return this.#core.rules.leaseLength(this.#core.timers);
+  }
+
   /** The version of the command semantics with which the next entry will be executed (rule V1). */
   get version(): number {
     return versionOf(this.#core.log.configurations.newest.configuration);
@@ -243,6 +253,11 @@ export class Raft {
   wantReadLease(now: Milliseconds, isWanted: boolean): void {
     this.#advance(now);
     this.#follower.readLease.want(isWanted);
+  }
+
+  /** Sets whether this standby keeps its leader from resting (rule E16). */
+  wantHeartbeats(isWanted: boolean): void {
+    this.#follower.wantsHeartbeats = isWanted;
   }
 
   /** Transfers leadership to `to` (rule E9). Returns false if that is not possible now, or if `to` is unreachable. */

@@ -122,16 +122,22 @@ export class Replication {
     return hasReplies;
   }
 
-  /** Tells the native log what it may send to each follower now: nothing, entries or only a snapshot. */
-  supply(): void {
-    const { hosting, log } = this.#core;
+  /** Tells the native log what it may send to each follower now. */
+  supply(leaseholders: Pick<ReadonlySet<MemberId>, 'has'>): void {
     for (const progress of this.all) {
-      const supply = this.maySendTo(progress.id)
-        ? hosting.supplyOf(progress, this.#votes(progress))
-        : Supply.nothing;
-      if (supply !== progress.supply) log.native.setSupply(progress.id, supply);
+      const supply = this.#supplyOf(progress, leaseholders.has(progress.id));
+      if (supply !== progress.supply) this.#core.log.native.setSupply(progress.id, supply);
       progress.supply = supply;
     }
+  }
+
+  #supplyOf(progress: Progress, hasLease: boolean): number {
+    const { hosting, sharesPageWith } = this.#core;
+    if (!this.maySendTo(progress.id)) return Supply.nothing;
+    // A standby that could not attach needs its acknowledgements to get a read lease, and commits then wait for them.
+    const isAwaited = hasLease || progress.wantsLease || this.#votes(progress);
+    if (!isAwaited && sharesPageWith(progress.id)) return Supply.applied;
+    return hosting.supplyOf(progress, this.#votes(progress));
   }
 
   onHeartbeatReply(progress: Progress, message: HeartbeatReply): void {
@@ -143,6 +149,7 @@ export class Replication {
     if (message.sentAt <= progress.reportedAt) return;
     progress.reportedAt = message.sentAt;
     progress.allowsRest = message.allowsRest;
+    progress.wantsLease = message.wantsLease;
     progress.isReplaying = message.isReplaying;
     hosting.requested(progress, this.#votes(progress), message);
   }

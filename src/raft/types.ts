@@ -288,6 +288,8 @@ export interface RaftOptions {
   readonly leaseReads?: boolean;
   /** E16: whether this process is `leader` or one of its standbys, and can do with few heartbeats. Default: false. */
   readonly allowsRest?: (leader: MemberId) => boolean;
+  /** F11: whether a follower is a standby of this leader, and the leader has a commit page. Default: false. */
+  readonly sharesPageWith?: (follower: MemberId) => boolean;
   readonly debug?: Debug | undefined;
   /** For `debug`: returns the name of a process that the configuration does not list. */
   readonly nameOf?: (id: MemberId) => string | undefined;

@@ -62,6 +62,13 @@ export interface ShardStatus extends ShardPlacement {
   readonly hasLeaderLease: boolean;
   /** Whether this peer is a follower with a read lease, which lets it read without contacting the leader. */
   readonly hasReadLease: boolean;
+  /**
+   * Whether this process shares a commit page with the other processes of its directory. The standbys then read from
+   * memory without read leases, so no write waits for them. Needs Linux, and a store with one voter.
+   */
+  readonly hasCommitPage: boolean;
+  /** On a standby without a commit page: the reason. It uses read leases instead, which are as consistent but slower. */
+  readonly whyNoCommitPage?: string;
   /** Whether this peer has caught up since it started. With `copies`, also true for shards it does not need to host. */
   readonly isReady: boolean;
   /** Milliseconds since the last message from the leader. 0 on the leader. */

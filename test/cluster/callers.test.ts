@@ -65,6 +65,7 @@ test('each read at the leader receives its own outcome (H2)', async () => {
       post,
       submit: () => {},
       waitAsLeaseholder: () => {},
+      awaitsIntent: () => false,
       after: () => {},
       now: () => 0,
       defer: (work) => work(),

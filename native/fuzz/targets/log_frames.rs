@@ -48,8 +48,12 @@ impl Machine for State {
     }
 
     fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault> {
-        mark_entry(&self.1, index, payload);
+        mark_entry(&self.1.keyspace, self.1.machine.dirty_keys(), index, payload);
         Ok(())
+    }
+
+    fn registered(&self) -> Option<Arc<Registered>> {
+        Some(self.1.clone())
     }
 
     fn hear_time(&self, _: i64) {}

@@ -10,6 +10,7 @@ mod browse;
 mod calls;
 mod collection_limits;
 mod command_table;
+mod commit_page;
 mod debug;
 mod disk;
 mod exports;

@@ -26,7 +26,13 @@ pub fn machine_restart_dirty_keys(id: u32, index: f64) -> Result<(), Refused> {
 /// Marks the keys that the entry at `index` can change.
 #[napi(catch_unwind)]
 pub fn machine_mark_dirty(id: u32, index: f64, payload: Uint8Array) -> Result<(), Refused> {
-    mark_entry(&*registered(id)?, index as u64, &payload);
+    let shard = registered(id)?;
+    mark_entry(
+        &shard.keyspace,
+        shard.machine.dirty_keys(),
+        index as u64,
+        &payload,
+    );
     Ok(())
 }
 
@@ -43,6 +49,8 @@ pub struct ReadCounts {
     pub leader_lease: f64,
     /// See [`ReadProof::ReadLease`].
     pub read_lease: f64,
+    /// See [`ReadProof::CommitPage`].
+    pub commit_page: f64,
     /// See [`ReadProof::Barrier`].
     pub barrier: f64,
 }
@@ -55,6 +63,7 @@ pub fn machine_reads(id: u32) -> Result<ReadCounts, Refused> {
     Ok(ReadCounts {
         leader_lease: count(ReadProof::LeaderLease),
         read_lease: count(ReadProof::ReadLease),
+        commit_page: count(ReadProof::CommitPage),
         barrier: count(ReadProof::Barrier),
     })
 }

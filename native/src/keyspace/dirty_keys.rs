@@ -4,22 +4,23 @@
 //! entry only later, when it hears of the commit. In between, a caller on another peer may have seen the write. So a
 //! leaseholder marks the keys of an entry before it acknowledges it, and reads no dirty key until the entry is applied.
 //!
+//! A sole voter's standbys share one table instead, which the voter marks before it applies an entry (rule F10).
+//!
 //! The thread of the shard writes the dirty keys, and any thread reads them. Each is stored as a log index, which needs no removal,
 //! because it has no effect once that index is applied.
 
-use super::{Entry, Keyspace, WallOffset, segment_of};
-use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::sync::atomic::{AtomicI64, AtomicU64};
+use super::{Keyspace, WallOffset};
+use crate::sync::Ordering::{Acquire, Relaxed, Release};
+use crate::sync::{AtomicI64, AtomicU64, table_slots};
 
 /// Keys share a slot by their hash. With 100 keys in unapplied entries, one other read in 80 is refused needlessly.
-const SLOTS: usize = 8192;
+const SLOTS: usize = table_slots(8192);
 /// A longer prefix is shortened, because a read looks up one slot for each length in use.
 const PREFIX_BYTES_MAX: usize = 16;
 
-/// The dirty keys of one shard. They do not distinguish databases.
+/// The dirty keys of one shard. They do not distinguish databases. They are a part of the commit page's layout.
+#[repr(C)]
 pub struct DirtyKeys {
-    /// For each slot, the newest entry that can change one of its keys.
-    slots: Box<[AtomicU64]>,
     /// Has a bit for the length of each prefix that was ever marked. A prefix uses the slot of the key with its name.
     prefix_lengths: AtomicU64,
     /// The newest entry that can change any key.
@@ -30,6 +31,8 @@ pub struct DirtyKeys {
     newest_ms: AtomicI64,
     /// The [`WallOffset`] of the newest entry, or `i64::MIN` if it is unknown.
     wall_offset_ms: AtomicI64,
+    /// For each slot, the newest entry that can change one of its keys.
+    slots: [AtomicU64; SLOTS],
 }
 
 impl std::fmt::Debug for DirtyKeys {
@@ -41,7 +44,7 @@ impl std::fmt::Debug for DirtyKeys {
 impl Default for DirtyKeys {
     fn default() -> DirtyKeys {
         DirtyKeys {
-            slots: (0..SLOTS).map(|_| AtomicU64::new(0)).collect(),
+            slots: std::array::from_fn(|_| AtomicU64::new(0)),
             prefix_lengths: AtomicU64::new(0),
             all: AtomicU64::new(0),
             newest: AtomicU64::new(0),
@@ -95,6 +98,11 @@ impl DirtyKeys {
         self.all.fetch_max(index, Release);
     }
 
+    /// The newest entry that is marked.
+    pub fn newest(&self) -> u64 {
+        self.newest.load(Acquire)
+    }
+
     /// Whether no entry after `applied` can change the result of a read of `keys`. `None` stands for a read of any key.
     #[inline]
     pub fn allow(&self, keyspace: &Keyspace, applied: u64, keys: Option<&[&[u8]]>) -> bool {
@@ -107,7 +115,7 @@ impl DirtyKeys {
         let hash = keyspace.hash_of(key);
         self.slot(hash).load(Acquire) <= applied
             && self.allow_prefixes(keyspace, applied, key)
-            && !expires_by(keyspace, hash, key, self.newest_ms.load(Acquire))
+            && !keyspace.expires_by(hash, key, self.newest_ms.load(Acquire))
     }
 
     fn allow_prefixes(&self, keyspace: &Keyspace, applied: u64, key: &[u8]) -> bool {
@@ -120,19 +128,5 @@ impl DirtyKeys {
 
     fn slot(&self, hash: u64) -> &AtomicU64 {
         &self.slots[hash as usize % SLOTS]
-    }
-}
-
-/// Whether a visible key with this name, or one of its fields, expires at `until_ms` or earlier.
-fn expires_by(keyspace: &Keyspace, hash: u64, key: &[u8], until_ms: i64) -> bool {
-    let now_ms = keyspace.clock_ms();
-    let expires = |entry: &Entry| {
-        let next_ms = entry.expire_at().into_iter().chain(entry.next_due_field()).min();
-        next_ms.is_some_and(|at| at <= until_ms) && entry.due_at().is_none_or(|at| at > now_ms)
-    };
-    until_ms > now_ms && {
-        let stripe = keyspace.lock(segment_of(hash));
-        let mut expiring = stripe.iter().filter(|(_, segment)| segment.next_due().is_some());
-        expiring.any(|(_, segment)| segment.find(hash, key).is_some_and(expires))
     }
 }

@@ -2,9 +2,11 @@
 
 mod partial;
 
-use super::{DirtyKeys, Keyspace};
-use std::sync::OnceLock;
+use super::{DirtyKeys, Entry, Keyspace, PageView, segment_of};
+use crate::clock::boottime_ns;
+use parking_lot::RwLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 /// The reason why a read from the memory of a state machine is linearizable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,6 +15,8 @@ pub enum ReadProof {
     LeaderLease,
     /// This process follows and holds a read lease (rule F4).
     ReadLease,
+    /// This process is a standby, and its voter's commit page shows that it has the newest value (rule F10).
+    CommitPage,
     /// The caller has waited for a read barrier.
     Barrier,
 }
@@ -20,7 +24,7 @@ pub enum ReadProof {
 /// Has its own cache lines, so that counting a read does not slow down other threads that load the lease.
 #[derive(Debug, Default)]
 #[repr(align(128))]
-struct ReadCounts([AtomicU64; 3]);
+struct ReadCounts([AtomicU64; 4]);
 
 /// Set by the state machine, and checked by each read of a handle.
 #[derive(Debug, Default)]
@@ -35,7 +39,13 @@ pub struct MachineState {
     /// Whether a read has needed a read lease since [`MachineState::take_demand`].
     has_demand: AtomicBool,
     /// Only a process that has held a read lease needs their memory.
-    dirty_keys: OnceLock<DirtyKeys>,
+    dirty_keys: OnceLock<Box<DirtyKeys>>,
+    /// The commit page that this process has opened or attached to. The lock is only held to copy or replace the `Arc`.
+    page: RwLock<Option<Arc<PageView>>>,
+    /// Spares all other processes the lock of `page`.
+    has_page: AtomicBool,
+    /// Replaces the lease clock, unless it is 0.
+    simulated_ns: AtomicU64,
     /// The number of reads that are queued or running on the reader thread.
     deferred_reads: AtomicU64,
     reads: ReadCounts,
@@ -57,9 +67,48 @@ impl MachineState {
         now_ns < self.lease_until_ns.load(Ordering::Acquire)
     }
 
-    /// Sets the end of the lease on the lease clock. 0 ends it at once.
+    /// Sets the end of the lease on the lease clock. 0 ends it at once, and with it the reads through this process's
+    /// commit page. So whatever revokes the lease before the directory lock is released also stops the standbys.
     pub fn set_lease_until(&self, until_ns: u64) {
         self.lease_until_ns.store(until_ns, Ordering::Release);
+        if let Some(page) = self.page().filter(|_| until_ns == 0) {
+            page.renew(0);
+        }
+    }
+
+    /// The time by which reads judge leases, the commit page and intents.
+    #[inline]
+    pub fn now_ns(&self) -> u64 {
+        match self.simulated_ns.load(Ordering::Relaxed) {
+            0 => boottime_ns(),
+            now_ns => now_ns,
+        }
+    }
+
+    /// For the simulator: stops [`MachineState::now_ns`] at this time.
+    pub fn simulate_clock(&self, now_ns: u64) {
+        self.simulated_ns.store(now_ns, Ordering::Relaxed);
+    }
+
+    /// The commit page of the shard, if this process has one (rule F9).
+    #[inline]
+    pub fn page(&self) -> Option<Arc<PageView>> {
+        let has_page = self.has_page.load(Ordering::Acquire);
+        has_page.then(|| self.page.read().clone())?
+    }
+
+    /// Replaces the commit page, and closes the previous one if this process had opened it.
+    pub fn set_page(&self, page: Option<PageView>) {
+        let has_page = page.is_some();
+        let previous = std::mem::replace(&mut *self.page.write(), page.map(Arc::new));
+        self.has_page.store(has_page, Ordering::Release);
+        previous.inspect(|page| page.close());
+    }
+
+    /// The last entry that is applied completely.
+    #[inline]
+    pub fn applied(&self) -> u64 {
+        self.applied.load(Ordering::Acquire)
     }
 
     /// Sets the end of the read lease on the lease clock. 0 revokes it. Mark all dirty keys first.
@@ -74,11 +123,44 @@ impl MachineState {
 
     /// The dirty keys of the entries that this follower has received under a read lease.
     pub fn dirty_keys(&self) -> &DirtyKeys {
-        self.dirty_keys.get_or_init(DirtyKeys::default)
+        self.dirty_keys.get_or_init(Box::default)
     }
 
-    /// Whether the read lease allows a read at `now_ns` (rule F4). `keys` returns the keys of the read, or `None` if
-    /// they are not all known. With `asks`, the read also requests or renews the lease (rule F7).
+    /// Returns why a read may run now, or `None` if it needs a barrier. `keys` returns the keys of the read, or `None`
+    /// if they are not all known. Only with `may_wait` does the read yield to an intent (rule F12), or request a read
+    /// lease (rule F7).
+    #[inline]
+    pub fn read_proof<'a, K: AsRef<[&'a [u8]]>>(
+        &self,
+        keyspace: &Keyspace,
+        may_wait: bool,
+        keys: impl FnOnce() -> Option<K>,
+    ) -> Option<ReadProof> {
+        let now_ns = self.now_ns();
+        let is_leader = self.lease_valid(now_ns);
+        let Some(page) = self.page() else {
+            return match is_leader {
+                true => Some(ReadProof::LeaderLease),
+                false => {
+                    (self.read_lease_allows(keyspace, now_ns, may_wait, keys)).then_some(ReadProof::ReadLease)
+                }
+            };
+        };
+        let (keys, applied) = (keys(), self.applied());
+        let keys = keys.as_ref().map(K::as_ref);
+        if may_wait && page.finds_intent(keyspace, now_ns, applied, keys.unwrap_or_default()) {
+            return None;
+        }
+        if is_leader {
+            return Some(ReadProof::LeaderLease);
+        }
+        if may_wait {
+            self.note_demand();
+        }
+        (page.allows(keyspace, now_ns, applied, keys)).then_some(ReadProof::CommitPage)
+    }
+
+    /// Whether the read lease allows a read at `now_ns` (rule F4). With `asks`, the read also requests or renews it.
     ///
     /// The caller must read the clock before this call, and the keys after it. At `now_ns`, each write that any caller
     /// has seen was applied or marked here. If the thread pauses afterwards, it only reads a newer state.
@@ -90,26 +172,31 @@ impl MachineState {
         asks: bool,
         keys: impl FnOnce() -> Option<K>,
     ) -> bool {
-        let has_lease = if asks {
-            self.ask_for_read_lease(now_ns)
-        } else {
-            self.has_read_lease(now_ns)
-        };
-        has_lease
+        if asks {
+            self.note_demand();
+        }
+        self.has_read_lease(now_ns)
             && self.dirty_keys.get().is_some_and(|dirty_keys| {
-                let applied = self.applied.load(Ordering::Acquire);
-                dirty_keys.allow(keyspace, applied, keys().as_ref().map(K::as_ref))
+                dirty_keys.allow(keyspace, self.applied(), keys().as_ref().map(K::as_ref))
             })
     }
 
-    /// Records that a read needs a read lease, and returns whether there is one at `now_ns`.
+    /// Returns whether a read of a clean key could run now. On a follower, this also requests a read lease.
+    pub fn ask_for_local_reads(&self) -> bool {
+        let now_ns = self.now_ns();
+        if self.lease_valid(now_ns) {
+            return true;
+        }
+        self.note_demand();
+        self.has_read_lease(now_ns) || self.page().is_some_and(|page| page.is_alive(now_ns))
+    }
+
     #[inline]
-    pub fn ask_for_read_lease(&self, now_ns: u64) -> bool {
+    fn note_demand(&self) {
         // A store in each read would move the cache line between the threads that read.
         if !self.has_demand.load(Ordering::Relaxed) {
             self.has_demand.store(true, Ordering::Relaxed);
         }
-        self.has_read_lease(now_ns)
     }
 
     #[inline]
@@ -146,6 +233,22 @@ impl MachineState {
     /// The number of reads with this proof.
     pub fn reads(&self, proof: ReadProof) -> u64 {
         self.reads.0[proof as usize].load(Ordering::Relaxed)
+    }
+}
+
+impl Keyspace {
+    /// Whether a visible key with this name, or one of its fields, expires at `until_ms` or earlier.
+    pub(super) fn expires_by(&self, hash: u64, key: &[u8], until_ms: i64) -> bool {
+        let now_ms = self.clock_ms();
+        let expires = |entry: &Entry| {
+            let next_ms = entry.expire_at().into_iter().chain(entry.next_due_field()).min();
+            next_ms.is_some_and(|at| at <= until_ms) && entry.due_at().is_none_or(|at| at > now_ms)
+        };
+        until_ms > now_ms && {
+            let stripe = self.lock(segment_of(hash));
+            let mut expiring = stripe.iter().filter(|(_, segment)| segment.next_due().is_some());
+            expiring.any(|(_, segment)| segment.find(hash, key).is_some_and(expires))
+        }
     }
 }
 

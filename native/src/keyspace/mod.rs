@@ -12,7 +12,7 @@
 //!
 //! - `entry`: a key and its value in one allocation; `hasher`, `segment`: the hash table; `stripe`: databases.
 //! - `db`, `strings`: the interface for commands; `scan`, `digest`: operations on all keys.
-//! - `registry`, `machine_state`, `dirty_keys`: how threads find a keyspace, and whether they may read it.
+//! - `registry`, `machine_state`, `dirty_keys`, `commit_page`: how threads find a keyspace, and whether they may read it.
 //! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`, `merging`: loads.
 //! - `notify`: reports changed keys to the subscribers of the [`broker`], and to the [`history`].
 //! - `effects`, [`backlog`]: the command stream for Redis replicas.
@@ -22,6 +22,7 @@
 pub mod blocking;
 pub mod browse;
 pub mod changes;
+mod commit_page;
 mod comparison;
 mod counters;
 mod cron;
@@ -47,6 +48,7 @@ mod upstream;
 pub use crate::value::STRING_BYTES_MAX;
 pub use changes::notify::{Class, Classes, Listeners};
 pub use changes::watch::Watch;
+pub use commit_page::{Intent, PageMemory, PageView};
 pub use comparison::ComparisonCursor;
 pub use db::{Db, Expiry};
 pub use dirty_keys::DirtyKeys;
@@ -290,7 +292,7 @@ impl Keyspace {
 
     /// Returns the hash of a key.
     #[inline]
-    fn hash_of(&self, key: &[u8]) -> u64 {
+    pub(crate) fn hash_of(&self, key: &[u8]) -> u64 {
         self.hasher().hash(key)
     }
 

@@ -1,6 +1,7 @@
 //! Applies the committed entries of one shard in order, and passes the results of this process's requests to its
 //! session.
 
+use super::breaks::Break;
 use super::{
     Condition, Entry, EntryId, EntryKind, Fault, Index, Machine, Ms, Reader, ShardLog, Term, invariant,
 };
@@ -62,6 +63,11 @@ impl<M: Machine> ShardLog<M> {
     /// seconds of committed entries, and applying them in one step would make all shards miss their heartbeats and
     /// votes (rule G4).
     pub(super) fn apply(&mut self, now: Ms, is_late: &impl Fn() -> bool) -> Result<(), Fault> {
+        // A `Break` is an injected bug, which only the simulator enables.
+        if Break::PublishAfterApply.is_on() {
+            let applied = self.entries.applied();
+            self.publish_commit(applied, self.entry(applied).and_then(Entry::payload));
+        }
         while self.can_apply() {
             let (index, session) = (self.entries.applied() + 1, self.own.local_session().unwrap_or(0));
             let commit = self.entries.commit();
@@ -70,6 +76,7 @@ impl<M: Machine> ShardLog<M> {
                 .reader
                 .fetch(&self.entries, index - 1, commit)?
                 .next()
+                .cloned()
             else {
                 self.applying.is_reading = true;
                 break;
@@ -78,8 +85,11 @@ impl<M: Machine> ShardLog<M> {
             if term > self.applying.reported_term {
                 self.machine.begin_term(EntryId { index, term }, &entry.data)?;
             }
+            if !Break::PublishAfterApply.is_on() {
+                self.publish_commit(index, entry.payload());
+            }
             let outcomes = self.machine.apply(index, commit, entry.payload(), session)?;
-            self.applying.started = Some((index, entry.clone()));
+            self.applying.started = Some((index, entry));
             self.applying.state = State::Executing(session);
             if let Some(outcomes) = outcomes {
                 self.finish_entry(now, outcomes.into_bytes().into())?;

@@ -13,6 +13,8 @@ pub(crate) enum Break {
     OutcomeAfterGap,
     /// A log file keeps the entries after a snapshot even though they conflict with it (violates rule S3).
     BaseKeepsConflict,
+    /// The voter marks an entry in its commit page only in the step after it has applied it (violates rule F10).
+    PublishAfterApply,
 }
 
 #[cfg(feature = "breaks")]

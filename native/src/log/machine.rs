@@ -1,6 +1,7 @@
 //! The log's interface to the state machine. The binding implements it, because slow entries need a thread.
 
 use super::{EntryId, Fault, Index};
+use crate::keyspace::registry::Registered;
 use crate::state_machine::{Outcomes, SessionId};
 use std::sync::Arc;
 
@@ -42,6 +43,9 @@ pub trait Machine {
     /// Marks the keys that an entry can change as dirty, so that this follower does not serve them under its read lease
     /// until the entry is applied (rule F3).
     fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault>;
+
+    /// The keyspace, through which the log reaches the commit page (rule F9). `None` in tests of Raft alone.
+    fn registered(&self) -> Option<Arc<Registered>>;
 
     /// Receives the time on the group clock from a heartbeat, for replies such as that of `TTL`.
     fn hear_time(&self, group_ms: i64);

@@ -18,6 +18,7 @@
 
 mod applying;
 pub mod breaks;
+mod commit_page;
 mod conditions;
 mod excerpt;
 pub mod frames;

@@ -191,6 +191,7 @@ impl<M: Machine> ShardLog<M> {
 
     fn append_proposal(&mut self, now: Ms, payload: &[u8]) {
         let index = self.append(now, EntryKind::Normal, payload);
+        self.publish_append(index, payload);
         let proposing = &mut self.proposing;
         proposing.proposed = index;
         proposing.uncommitted.push_back((index, now));

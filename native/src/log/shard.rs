@@ -174,7 +174,10 @@ impl<M: Machine> ShardLog<M> {
 
     pub(super) fn submit(&mut self, now: Ms, call: Call) {
         match call {
-            Call::Read(read) => self.own.reads.add(now, read, &self.entries),
+            Call::Read(read) => {
+                let page = self.page();
+                self.own.reads.add(now, read, &self.entries, page);
+            }
             Call::Write(submission) => {
                 self.own.add(now, submission, self.options.timeout_ms);
                 self.has_new_requests |= self.conditions.has(Condition::ReportsRequests);

@@ -8,6 +8,10 @@
 #[cfg_attr(windows, path = "windows/mod.rs")]
 mod system;
 
+#[cfg_attr(not(target_os = "linux"), path = "unshared_memory.rs")]
+mod shared_memory;
+
+pub use shared_memory::{MemoryReceiver, SharedMemory, boottime_offset_ns, send_memories};
 pub use system::clock::{
     awake_ns, boottime_ns, is_wall_synchronized, process_cpu_ns, thread_cpu_ns, wall_time,
 };

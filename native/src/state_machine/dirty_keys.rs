@@ -1,14 +1,12 @@
-//! Finds the keys that a log entry can change, without executing it (rule F3 in `docs/consensus.md`).
+//! Finds the keys that a log entry can change, without executing it (rules F3 and F10 in `docs/consensus.md`).
 
 use super::request::Request;
 use super::{Control, EntryPayload};
 use crate::command::{Args, Reach, resolve, split_database};
-use crate::keyspace::WallOffset;
-use crate::keyspace::registry::Registered;
+use crate::keyspace::{DirtyKeys, Keyspace, WallOffset};
 
 /// Marks the keys of the entry at `index`. The state machine may apply an earlier entry on another thread meanwhile.
-pub fn mark_entry(registered: &Registered, index: u64, payload: &[u8]) {
-    let (keyspace, dirty_keys) = (&registered.keyspace, registered.machine.dirty_keys());
+pub fn mark_entry(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, payload: &[u8]) {
     // Applying this entry will fault the store. Until then, its effect on the other peers is unknown.
     let Ok(payload) = EntryPayload::parse(payload) else {
         return dirty_keys.mark_all(index);
@@ -61,7 +59,8 @@ mod tests {
     use super::super::entry_payload::encode;
     use super::super::{Clocks, Outcomes, StateMachine};
     use super::*;
-    use crate::keyspace::{KeyHasher, Keyspace};
+    use crate::keyspace::KeyHasher;
+    use crate::keyspace::registry::Registered;
     use crate::resp::encode_request;
     use std::sync::Arc;
 
@@ -116,7 +115,10 @@ mod tests {
 
         fn receive_payload(&mut self, payload: Vec<u8>) {
             let index = self.machine.applied() + self.received.len() as u64 + 1;
-            mark_entry(&self.registered, index, &payload);
+            let Registered {
+                keyspace, machine, ..
+            } = &*self.registered;
+            mark_entry(keyspace, machine.dirty_keys(), index, &payload);
             self.received.push(payload);
         }
 

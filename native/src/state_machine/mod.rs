@@ -9,6 +9,7 @@ mod control;
 mod dirty_keys;
 mod entry_payload;
 mod growth;
+mod intents;
 mod outcomes;
 pub mod partial;
 mod request;
@@ -25,6 +26,7 @@ pub(crate) use entry_payload::Cursor;
 pub use entry_payload::{
     BatchHeader, Clocks, EntryPayload, MalformedPayload, PayloadHeader, PayloadWriter, SessionBatch,
 };
+pub use intents::{add_intents, resolve_intents};
 pub use outcomes::{Outcome, OutcomeKind, Outcomes};
 pub use session::{IDLE_MS, SessionId, Sessions};
 pub use work::Work;

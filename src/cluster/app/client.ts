@@ -85,9 +85,12 @@ export interface Channel {
   /** Copies a chunk of writes to the worker. `continues` is true for every part of a large request but the last. */
   submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean, isPatient: boolean): void;
   /**
-   * Requests a reply to `id` once reads issued before the time `at` may run under this process's read lease (rule F8).
+   * Requests a reply to `id` once reads issued before the time `at` may run under this process's read lease or
+   * commit page (rules F8 and F10).
    */
   waitAsLeaseholder(shard: ShardId, id: number, at: Milliseconds): void;
+  /** Whether a read has found a write to its key in flight, for which the next barrier should wait (rule F12). */
+  awaitsIntent(shard: ShardId): boolean;
   /** Monotonic time since boot, including system suspensions. Leases use the same clock. */
   now(): Milliseconds;
   /** Runs `work` after the I/O phase of the current event loop iteration. */
@@ -128,6 +131,7 @@ export class ShardClient {
       now: () => channel.now(),
       defer: (work) => channel.defer(work),
       waitAsLeaseholder: (at, onEnd) => this.#waitAsLeaseholder(at, onEnd),
+      awaitsIntent: () => channel.awaitsIntent(shard),
       askLeader: () => channel.post({ type: 'barrier', shard }, []),
     });
   }

@@ -40,7 +40,7 @@ export class Mailbox implements Channel {
   constructor(keyspaces: readonly number[], caller: CallerId, post: Post, Client = ShardClient) {
     this.caller = caller;
     this.post = post;
-    this.#native = native.logCallerOpen(keyspaces[0] ?? 0, caller);
+    this.#native = native.logCallerOpen(keyspaces, caller);
     this.clients = keyspaces.map((_, shard) => new Client(shard, this));
   }
 
@@ -73,6 +73,10 @@ export class Mailbox implements Channel {
   waitAsLeaseholder(shard: ShardId, id: number, at: Milliseconds): void {
     this.#native.waitAsLeaseholder(shard, id, at);
     this.#wakeFor(1);
+  }
+
+  awaitsIntent(shard: ShardId): boolean {
+    return this.#native.awaitsIntent(shard);
   }
 
   now(): Milliseconds {

@@ -96,6 +96,6 @@ export class PeerMetrics {
   #readsOf(shard: ShardId): ReadCounts {
     // The store may have closed since its worker replied.
     const reads = attempt(() => native.machineReads(this.#peer.shards.keyspaces[shard] ?? 0));
-    return reads ?? { leaderLease: 0, readLease: 0, barrier: 0 };
+    return reads ?? { leaderLease: 0, readLease: 0, commitPage: 0, barrier: 0 };
   }
 }

@@ -7,7 +7,7 @@ import type { Milliseconds } from '../../raft/types.js';
 /** After a wait under the read lease is refused, barriers go straight to the leader for this long. */
 const REFUSED_MS = 100;
 
-/** The two ways to complete a barrier: locally under a read lease, or by asking the leader (ReadIndex). */
+/** The two ways to complete a barrier: locally under a read lease or a commit page, or by asking the leader (ReadIndex). */
 export interface ReadBarriersDeps {
   now(): Milliseconds;
   /** Runs `work` after the I/O phase of the current event loop iteration. */
@@ -17,6 +17,8 @@ export interface ReadBarriersDeps {
    * (rule F8). `onEnd` receives false if the wait was refused.
    */
   waitAsLeaseholder(at: Milliseconds, onEnd: (isPassed: boolean) => void): void;
+  /** Whether that wait would also cover a write that is not committed yet, which the leader's reply does not (rule F12). */
+  awaitsIntent(): boolean;
   /**
    * Asks the leader for its commit index, and waits until that index is applied. {@link ReadBarriers.ended} receives
    * the results in request order.
@@ -75,7 +77,7 @@ export class ReadBarriers {
     this.#next = undefined;
     this.#sent.push(barrier);
     const now = this.#deps.now();
-    if (now < this.#refusedUntil) this.#askLeader(barrier);
+    if (now < this.#refusedUntil && !this.#deps.awaitsIntent()) this.#askLeader(barrier);
     else
       this.#deps.waitAsLeaseholder(now, (isPassed) =>
         isPassed ? this.#pass(barrier) : this.#refused(barrier),

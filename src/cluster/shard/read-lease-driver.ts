@@ -29,12 +29,17 @@ export class ReadLeaseDriver {
     return this.#untilMs > now;
   }
 
-  /** Must be called before the Raft core handles a heartbeat, because the reply carries the lease request. */
-  beforeHeartbeat(now: Milliseconds): void {
+  /**
+   * Must be called before the Raft core handles a heartbeat, because the reply carries the lease request. With a commit
+   * page, it only keeps the leader from resting, which would let the page lapse.
+   */
+  beforeHeartbeat(now: Milliseconds, hasPage: boolean): void {
     if (!this.#isEnabled) return;
     const { raft, machine } = this.#deps;
     if (machine.takeDemand()) this.#readAtMs = now;
-    raft.wantReadLease(now, now - this.#readAtMs < IDLE_MS);
+    const isReading = now - this.#readAtMs < IDLE_MS;
+    raft.wantReadLease(now, isReading && !hasPage);
+    raft.wantHeartbeats(isReading && hasPage);
   }
 
   /** Gives the lease back and stops requesting one. Exiting with a lease would stall writes until it expires. */

@@ -24,6 +24,7 @@ import type { CallerId, DriverStatus, PostFromShard } from '../protocol.js';
 import type { ShardTransport } from '../transport.js';
 import type { Alarm } from './alarm.js';
 import type { Barriers } from './barriers.js';
+import { CommitPageDriver } from './commit-page-driver.js';
 import {
   type Allowance,
   compactIndex,
@@ -108,6 +109,7 @@ export class ShardDriver {
   readonly shard: ShardId;
   readonly raft: Raft;
   readonly observer: FailoverObserver;
+  readonly page: CommitPageDriver;
   hooks: ShardHooks;
   /** The applied index when this driver started or last loaded a snapshot. Compaction does not move it. */
   replayStart: LogIndex;
@@ -135,6 +137,7 @@ export class ShardDriver {
     this.#digests = new Digests(deps);
     this.#own = new OwnCalls(deps);
     this.#readLease = new ReadLeaseDriver(deps);
+    this.page = new CommitPageDriver(deps);
     this.observer =
       deps.kept?.observer ?? new FailoverObserver(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#longEntries = new LongEntries(deps);
@@ -417,6 +420,7 @@ export class ShardDriver {
     this.#stopped = true;
     this.#publishLease(0);
     this.#deps.machine.publishReadLease(0);
+    this.page.drop('this process stops serving the shard');
     return { barriers: this.#own.barriers, observer: this.observer, isReady: this.isReady };
   }
 
@@ -441,6 +445,7 @@ export class ShardDriver {
       this.#noteApplied(now);
       for (let ready = this.raft.ready(now); ready !== undefined; ready = this.raft.ready(now))
         this.#handleReady(ready);
+      this.page.check();
       this.#publishFreshness();
       this.hooks.observeReadiness();
       this.#own.flush(this.hooks);
@@ -536,7 +541,7 @@ export class ShardDriver {
   }
 
   #beforeHeartbeat(message: Heartbeat, now: Milliseconds): void {
-    this.#readLease.beforeHeartbeat(now);
+    this.#readLease.beforeHeartbeat(now, this.page.exists);
     if (message.term < this.raft.term) return;
     this.hooks.heard(message, now);
     this.observer.heard(message.term, now);
@@ -545,6 +550,7 @@ export class ShardDriver {
   #publishLease(untilMs: Milliseconds): void {
     this.#leaseUntilMs = untilMs;
     this.#deps.machine.publishLease(untilMs);
+    this.page.renew(untilMs);
     limitFreshness(this.#deps.freshness, this.shard, this.#clock.now());
   }
 

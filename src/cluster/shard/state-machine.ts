@@ -201,6 +201,26 @@ export class StateMachine {
     return native.machineTakeDemand(this.id);
   }
 
+  /** Opens a commit page in which all keys are dirty up to `commit` (rule F9). Throws `IO` if the system refuses. */
+  openPage(name: string, commit: LogIndex): void {
+    native.machineOpenPage(this.id, name, commit, true);
+  }
+
+  /** Publishes until when the commit page serves reads, or 0. Does nothing on a standby. */
+  renewPage(untilMs: Milliseconds): void {
+    native.machineRenewPage(this.id, untilMs);
+  }
+
+  /** Closes the commit page on the voter, and detaches from it on a standby. */
+  dropPage(): void {
+    native.machineDropPage(this.id);
+  }
+
+  /** Whether this process has a commit page that its voter has not closed. */
+  get hasOpenPage(): boolean {
+    return native.machineHasOpenPage(this.id);
+  }
+
   /** Allows or refuses local reads. */
   publishReady(ready: boolean): void {
     native.machineSetReady(this.id, ready);

@@ -6,16 +6,21 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
-import { rethrowBug } from '../../base/bugs.js';
+import { attempt, rethrowBug } from '../../base/bugs.js';
 import { HoldfastError } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { limits } from '../../base/limits.js';
 import { readIdentity, type StoredIdentity } from '../../disk/identity.js';
 import { firstProposal } from '../../disk/kept-name.js';
+import { native } from '../../native/addon.js';
+import type { PageRequest } from '../../native/addon-read-lease.js';
 import type { LinkTarget } from '../../net/link-targets.js';
+import { descriptorOf } from '../../net/socket-io.js';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
+import { isLinux } from '../../platform/system.js';
 import type { MemberId } from '../../raft/types.js';
 import type { WorkerSetup } from '../protocol.js';
+import type { PageOffer } from './commit-pages.js';
 import {
   Presence,
   presenceFiles,
@@ -23,6 +28,16 @@ import {
   protectProcessesFolder,
   protectSecret,
 } from './presence.js';
+
+/** What the listening side does with its sockets. */
+export interface SocketHandlers {
+  /** Receives each incoming connection. */
+  accept(socket: Socket): void;
+  /** Receives the outcome of each attempt to listen. */
+  onListen(failure?: string): void;
+  /** Returns the reply to a standby that asks for the commit pages. */
+  offerPages(): PageOffer | undefined;
+}
 
 /** The shard worker's interface to the socket, for both the listening and the dialing side. */
 export interface DirectorySocket {
@@ -36,8 +51,10 @@ export interface DirectorySocket {
   readonly secret: string | undefined;
   /** Returns the processes to connect to, given the members that have an address. */
   route(targets: readonly LinkTarget[]): readonly LinkTarget[];
-  /** Called at startup and then periodically. `accept` receives incoming connections, and `onListen` each outcome. */
-  maintain(accept: (socket: Socket) => void, onListen: (failure?: string) => void): void;
+  /** Called at startup and then periodically. */
+  maintain(handlers: SocketHandlers): void;
+  /** On the dialing side: asks for the commit pages (rule F9). Throws `IO`. */
+  requestPages?(): PageRequest;
   close(): void;
 }
 
@@ -76,6 +93,7 @@ class SocketListener implements DirectorySocket {
   readonly #dir: string;
   readonly #presence: Presence;
   #listening: { readonly server: Server; readonly socket: FolderSocket } | undefined;
+  #pages: Server | undefined;
 
   constructor(dir: string, pid: number) {
     this.#dir = dir;
@@ -90,7 +108,7 @@ class SocketListener implements DirectorySocket {
     return targets;
   }
 
-  maintain(accept: (socket: Socket) => void, onListen: (failure?: string) => void): void {
+  maintain({ accept, onListen, offerPages }: SocketHandlers): void {
     const isListening = this.#listening?.server.listening && this.#listening.socket.isInFolder();
     if (!isListening) {
       this.close();
@@ -100,8 +118,9 @@ class SocketListener implements DirectorySocket {
     // other processes report why they cannot connect.
     try {
       protectProcessesFolder(this.#dir);
+      const socket = this.#listening?.socket ?? socketOf(this.#dir);
+      if (isLinux) attempt(() => this.#listenForPages(socket.pagesPath, offerPages));
       if (isListening) return;
-      const socket = socketOf(this.#dir);
       const server = createServer({ pauseOnConnect: true }, accept);
       server.on('error', (error) => onListen(error.message));
       this.#listening = { server, socket };
@@ -115,16 +134,34 @@ class SocketListener implements DirectorySocket {
     }
   }
 
+  /** After a failure, the standbys keep their read leases, and their status says why. */
+  #listenForPages(path: string, offerPages: SocketHandlers['offerPages']): void {
+    if (this.#pages?.listening && existsSync(path)) return;
+    this.#pages?.close();
+    rmSync(path, { force: true });
+    this.#pages = createServer({ pauseOnConnect: true }, (socket) => sendPages(socket, offerPages()));
+    this.#pages.on('error', () => {}).listen({ path, exclusive: true });
+  }
+
   get standbys(): Presence | undefined {
     return this.#listening && this.#presence;
   }
 
-  /** Closing the server also removes the socket file. */
+  /** Closing a server also removes its socket file. */
   close(): void {
+    this.#pages?.close();
+    this.#pages = undefined;
     this.#listening?.server.close();
     this.#listening?.socket.close();
     this.#listening = undefined;
   }
+}
+
+/** Node.js cannot send a descriptor, so the addon writes the reply. If that fails, the standby asks again. */
+function sendPages(socket: Socket, offer: PageOffer | undefined): void {
+  attempt(() => offer?.pages.send(descriptorOf(socket), offer.refusal));
+  offer?.pages.close();
+  socket.destroy();
 }
 
 /**
@@ -155,6 +192,13 @@ class SocketRoute implements DirectorySocket {
     const { name, id } = this.#member;
     const others = targets.filter((target) => (target.id ? target.id !== id : target.name !== name));
     return [{ name, id, address: this.#socket.path }, ...others];
+  }
+
+  requestPages(): PageRequest {
+    if (!isLinux) throw new HoldfastError('IO', 'only Linux can share it');
+    const path = this.#socket.pagesPath;
+    if (existsSync(path)) return native.commitPagesRequest(path);
+    throw new HoldfastError('IO', 'the active process has no socket for it, and may run another release');
   }
 
   /** Rereads the identity: a repair changes the member's id (rule C10), and a store without peers can be renamed. */

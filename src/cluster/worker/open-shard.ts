@@ -108,10 +108,12 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const replicated: ReplicatedLog = newLog(deps, loaded);
   machine.follow(replicated);
   const groupClock = new GroupClock(replicated.native, platform.clock);
-  const raft = newRaft(deps, loaded, { log: replicated, time: () => groupClock.payload() });
+  const sharesPageWith = (id: MemberId): boolean =>
+    driver.page.exists && deps.network.connected.get(id)?.waiting?.active === deps.self;
+  const raft = newRaft(deps, loaded, { log: replicated, time: () => groupClock.payload(), sharesPageWith });
   const transport = new ShardTransport(shard, deps.network);
   const parts = { raft, replicated, machine, log, transport, groupClock };
-  const driver = newDriver(deps, { ...parts, sendSnapshot: (to) => opened.snapshots.send(to) });
+  const driver: ShardDriver = newDriver(deps, { ...parts, sendSnapshot: (to) => opened.snapshots.send(to) });
   const opened: OpenedShard = withDriver(deps, driver, store, { ...parts, openedTerms });
   return opened;
 }
@@ -279,7 +281,11 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
   return replicated;
 }
 
-function newRaft(deps: ShardDeps, { stored, state }: Loaded, parts: Pick<RaftOptions, 'log' | 'time'>): Raft {
+function newRaft(
+  deps: ShardDeps,
+  { stored, state }: Loaded,
+  parts: Pick<RaftOptions, 'log' | 'time' | 'sharesPageWith'>,
+): Raft {
   const { clock, raft, debug } = deps.platform;
   const options = {
     ...parts,

@@ -1,6 +1,7 @@
 import type { BootstrapRecord } from '../../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
+import type { PageRequest } from '../../native/addon-read-lease.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import { type Configuration, type Member, versionOf } from '../../raft/configuration.js';
 import type { Debug, Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.js';
@@ -214,6 +215,10 @@ export class PeerNetwork implements Network {
 
   get bootstrap(): BootstrapRecord | undefined {
     return this.run.membership.bootstrap;
+  }
+
+  requestPages(): PageRequest | undefined {
+    return this.sockets.requestPages();
   }
 
   get hasAbsentStandby(): boolean {

@@ -44,6 +44,7 @@ import { Alarm } from '../shard/alarm.js';
 import type { Platform } from '../shard/platform.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
+import { CommitPages, type PageOffer } from '../sharing/commit-pages.js';
 import type { KeptShard } from '../sharing/promotion.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import type { Network } from '../transport.js';
@@ -95,6 +96,7 @@ export class ShardSet {
   readonly #post: PostFromShard;
   readonly #reports: LeaderReports;
   readonly #budget: LogBudget;
+  readonly #pages: CommitPages;
   readonly #shards = new Map<ShardId, OpenedShard>();
   /** For each shard that is being opened: samples how far it has come. */
   readonly #opening = new Map<ShardId, () => Work>();
@@ -151,6 +153,9 @@ export class ShardSet {
       fault: (failure) => this.fault(failure),
       guard: (work) => this.#guard(work),
     });
+    const { clock, debug } = platform;
+    const drivers = () => [...this.#shards.values()].map(({ driver }) => driver);
+    this.#pages = new CommitPages({ setup, network, clock, debug, drivers, alarm: this.alarm });
     this.#clockGapMs = this.#clockGap().most;
   }
 
@@ -290,6 +295,15 @@ export class ShardSet {
       else if (kind === FrameKind.digest) opened.driver.onDigestReport(from, decodeDigestReport(body));
       else opened.snapshots.frame(from, kind, body);
     });
+  }
+
+  /** Returns the commit pages for a standby, or undefined if the shards have stopped (rule F9). */
+  offerPages(): PageOffer | undefined {
+    let offer: PageOffer | undefined;
+    this.#guardAndMaintain(() => {
+      if (!this.#stopping) offer = this.#pages.offer();
+    });
+    return offer;
   }
 
   /** The connections to a peer are established. */
@@ -446,9 +460,14 @@ export class ShardSet {
     const { id, version, moves = [], storedTable } = first;
     const hasSynced = ([peer]: [MemberId, number]) =>
       peer === id ? syncsFirst(this.#setup.settings) : this.#network.connected.get(peer)?.syncsFirst;
-    const shards = opened.map(([shard, state]) =>
-      shardStatusOf(shard, state, storedOf(state, this.#leaderReport(state)).filter(hasSynced), peers),
-    );
+    const shards = opened.map(([shard, state]) => {
+      const synced = storedOf(state, this.#leaderReport(state)).filter(hasSynced);
+      return shardStatusOf(shard, state, {
+        synced,
+        peers,
+        whyNoCommitPage: this.#pages.whyNone(shard.driver),
+      });
+    });
     return { id, shards, version, backup: this.backups.uploads?.status(), moves, storedTable };
   }
 
@@ -559,6 +578,7 @@ export class ShardSet {
     // This also ends a running `drain`, which would wait forever for calls that are moving to the next worker.
     this.#stopping = true;
     this.alarm.stop();
+    this.#pages.close();
     this.#diskWaits.endRefusals();
     const kept = shards.map(({ driver, replicated }) => ({
       replicated,
@@ -590,6 +610,7 @@ export class ShardSet {
     await this.#starting;
     this.alarm.stop();
     this.logDriver.stop();
+    this.#pages.close();
     for (const { driver } of this.#shards.values()) driver.stop();
     await Promise.all([...this.#shards.values()].map((opened) => opened.close()));
     return !this.#faulted;
@@ -654,6 +675,7 @@ export class ShardSet {
     this.driver(0)?.hooks.maintained();
     if (this.#budget.takeFastGrowth()) this.alarm.resetBackoff();
     this.disk.recordSyncs();
+    this.#pages.maintain();
     this.#diskWaits.checkOwn(now);
     for (const { driver } of this.#shards.values()) this.#diskWaits.checkSpace(driver);
   }

@@ -6,12 +6,19 @@ import type { DriverStatus, PeerInfo, ShardReport, WorkerSetup } from '../protoc
 import { nameAmong, withoutStandbys } from '../store-status.js';
 import type { OpenedShard } from './open-shard.js';
 
-/** Builds the public status of a shard. `synced` is the last index that each process has fsynced, for `WAITAOF`. */
+/** What the status of a shard needs from outside the shard. */
+interface Surroundings {
+  /** The last index that each process has fsynced, for `WAITAOF`. */
+  readonly synced: DriverStatus['matches'];
+  readonly peers: readonly PeerInfo[];
+  readonly whyNoCommitPage: string | undefined;
+}
+
+/** Builds the public status of a shard. */
 export function shardStatusOf(
-  { snapshots, logHealth }: OpenedShard,
+  { driver, snapshots, logHealth }: OpenedShard,
   state: DriverStatus,
-  synced: DriverStatus['matches'],
-  peers: readonly PeerInfo[],
+  { synced, peers, whyNoCommitPage }: Surroundings,
 ): ShardStatus {
   const shown = withoutStandbys(peers);
   // The leader's report can list a process that has since left, or that only the leader is connected to.
@@ -34,6 +41,8 @@ export function shardStatusOf(
     lastIndex: state.lastIndex,
     hasLeaderLease: state.hasLeaderLease,
     hasReadLease: state.hasReadLease,
+    hasCommitPage: driver.page.exists,
+    ...(whyNoCommitPage !== undefined && { whyNoCommitPage }),
     isReady: state.isReady,
     silentMs: state.silentMs,
     logBytes: state.logBytes,

@@ -1,7 +1,9 @@
+import type { Socket } from 'node:net';
 import { HoldfastError, protocolError } from '../../base/errors.js';
 import { objectOf, optional } from '../../base/json-shape.js';
 import { limits } from '../../base/limits.js';
 import type { MemberRequest } from '../../engine/member-requests.js';
+import type { PageRequest } from '../../native/addon-read-lease.js';
 import { splitAddress } from '../../net/address.js';
 import { type Frame, FrameKind } from '../../net/codec/frame.js';
 import { checkJson } from '../../net/codec/json-body.js';
@@ -63,14 +65,24 @@ export class Sockets {
    * link only for them.
    */
   maintainDirectory(): void {
-    const onListen = (failure?: string) => this.#run.emit({ event: 'socket', failure });
-    this.#directory?.maintain((socket) => {
-      if (this.link === undefined) {
-        this.link = this.#newLink();
-        this.link.start().catch((error) => this.#run.fail(error));
-      }
-      this.link.admitLocal(socket);
-    }, onListen);
+    this.#directory?.maintain({
+      accept: (socket) => this.#admitLocal(socket),
+      onListen: (failure) => this.#run.emit({ event: 'socket', failure }),
+      offerPages: () => this.#run.shards.offerPages(),
+    });
+  }
+
+  #admitLocal(socket: Socket): void {
+    if (this.link === undefined) {
+      this.link = this.#newLink();
+      this.link.start().catch((error) => this.#run.fail(error));
+    }
+    this.link.admitLocal(socket);
+  }
+
+  /** See {@link DirectorySocket.requestPages}. */
+  requestPages(): PageRequest | undefined {
+    return this.#directory?.requestPages?.();
   }
 
   /** See {@link DirectorySocket.standbys}. */

@@ -207,8 +207,9 @@ function addShard(shard: ShardMetrics, add: Add): void {
   add('shard_term', 'The current Raft term.', shard.term);
   add('shard_elections_total', 'Elections with a winner, including transfers.', shard.elections);
   add('shard_unplanned_failovers_total', 'Leader changes without a handover.', shard.unplannedFailovers);
-  const { leaderLease, readLease, barrier } = shard.reads;
-  for (const [by, reads] of Object.entries({ leader_lease: leaderLease, read_lease: readLease, barrier }))
+  const { leaderLease, readLease, commitPage, barrier } = shard.reads;
+  const byProof = { leader_lease: leaderLease, read_lease: readLease, commit_page: commitPage, barrier };
+  for (const [by, reads] of Object.entries(byProof))
     add('shard_reads_total', 'Linearizable reads. Only barrier reads contact another peer.', reads, {
       by,
     });

@@ -21,6 +21,7 @@ const open = () => {
     now: () => 0,
     // This process holds no read lease.
     waitAsLeaseholder: (_, id) => settle(client, [encodeOutcome('gone', id)]),
+    awaitsIntent: () => false,
   });
   return { client, posted };
 };

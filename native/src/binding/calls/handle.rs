@@ -6,7 +6,6 @@ use crate::binding::runtime::env::{check, make, throw};
 use crate::binding::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use crate::binding::runtime::guard::{Unwound, caught, release};
 use crate::binding::runtime::{argument, js};
-use crate::clock;
 use crate::command::route::shard_of;
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::{Keyspace, ReadProof};
@@ -33,7 +32,7 @@ pub enum Mode {
     Local,
     /// Reads on a leader with a valid lease.
     Leased,
-    /// As [`Mode::Leased`], and reads that the read lease of a follower allows.
+    /// As [`Mode::Leased`], and reads that a read lease or a commit page allows.
     Linearizable,
     /// As [`Mode::Local`], for callers that have waited for a read barrier.
     AfterBarrier,
@@ -64,7 +63,7 @@ impl Permit<'_> {
 
 impl Mode {
     /// Returns `None` unless a read of the shard may run now. `keys` returns the keys of the read, or `None` if they
-    /// are not all known. Only a follower calls it.
+    /// are not all known. It is only called under a read lease or with a commit page.
     #[inline]
     pub fn permit<'a, K: AsRef<[&'a [u8]]>>(
         self,
@@ -74,7 +73,7 @@ impl Mode {
         self.permit_asking(shard, true, keys)
     }
 
-    /// Like [`Mode::permit`], but a follower requests a read lease only if `asks` is set.
+    /// Like [`Mode::permit`], but without `asks`, the read neither requests a read lease nor yields to an intent.
     #[inline]
     pub fn permit_asking<'a, K: AsRef<[&'a [u8]]>>(
         self,
@@ -90,14 +89,9 @@ impl Mode {
             _ if !machine.is_ready() => return None,
             Mode::Local => None,
             Mode::AfterBarrier => Some(ReadProof::Barrier),
-            Mode::Leased | Mode::Linearizable => match clock::boottime_ns() {
-                now_ns if machine.lease_valid(now_ns) => Some(ReadProof::LeaderLease),
-                _ if self == Mode::Leased => return None,
-                now_ns if machine.read_lease_allows(keyspace, now_ns, asks, keys) => {
-                    Some(ReadProof::ReadLease)
-                }
-                _ => return None,
-            },
+            Mode::Leased if machine.lease_valid(machine.now_ns()) => Some(ReadProof::LeaderLease),
+            Mode::Leased => return None,
+            Mode::Linearizable => Some(machine.read_proof(keyspace, asks, keys)?),
         };
         Some(Permit(shard, proof))
     }

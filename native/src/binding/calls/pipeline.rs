@@ -396,11 +396,11 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
 
 /// Returns whether every readable shard has the leader's lease or a read lease. Followers ask for a read lease.
 fn asks_for_lease(call: &Call<'_, 0>) -> Outcome {
-    let (shards, now_ns) = (call.handle.shards()?, boottime_ns());
+    let shards = call.handle.shards()?;
     let all_leased = shards
         .iter()
         .filter(|shard| shard.machine.is_ready())
-        .map(|shard| shard.machine.lease_valid(now_ns) || shard.machine.ask_for_read_lease(now_ns))
+        .map(|shard| shard.machine.ask_for_local_reads())
         // Unlike `all`, this asks in every shard.
         .reduce(|all, is_leased| all && is_leased);
     js::boolean(call.env, all_leased == Some(true))
@@ -419,6 +419,11 @@ fn measure_reads(call: &Call<'_, 2>) -> Outcome {
         let is_large = || value_bytes(shard, reader.database, request.spec, &request.argv) > VALUE_BYTES_MAX;
         if request.spec.write || !fits || is_large() {
             break;
+        }
+        // Only the first read has asked for a permit, but the barrier should wait for the intents of all (rule F12).
+        if let Some(page) = shard.machine.page() {
+            let (keys, machine) = (request.spec.keys_of(&request.argv), &shard.machine);
+            page.finds_intent(&shard.keyspace, machine.now_ns(), machine.applied(), &keys);
         }
         reader.consume(&request);
     }

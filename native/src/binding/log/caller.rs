@@ -1,10 +1,12 @@
 //! The end of the mailbox in a thread that sends requests.
 
 use super::super::runtime::guard::{Refused, finalize, guarded};
-use super::super::state_machine::{encoded, shard};
-use super::listen;
+use super::super::state_machine::encoded;
+use super::{listen, mailbox_of};
 use crate::heap;
+use crate::keyspace::registry::{self, Registered};
 use crate::log::{Call, Mailbox, ReadWait, Submission};
+use crate::state_machine::add_intents;
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either};
 use napi_derive::napi;
@@ -17,6 +19,8 @@ finalize!(LogCaller);
 #[napi(custom_finalize)]
 pub struct LogCaller {
     mailbox: Arc<Mailbox>,
+    /// The id of each shard's state machine.
+    machines: Vec<u32>,
     caller: usize,
     /// The first parts of a long request. They wait for the last one, because a request of another thread between them
     /// would cancel the long request (rule X6).
@@ -25,15 +29,22 @@ pub struct LogCaller {
     blocks: VecDeque<Vec<u8>>,
 }
 
-/// Connects the calling thread to the store that has `machine` as its first shard.
+/// Connects the calling thread to the store that has these state machines, one for each shard.
 #[napi(catch_unwind)]
-pub fn log_caller_open(machine: u32, caller: u32) -> Result<LogCaller, Refused> {
+pub fn log_caller_open(machines: Vec<u32>, caller: u32) -> Result<LogCaller, Refused> {
     Ok(LogCaller {
-        mailbox: shard(machine)?.mailbox.clone(),
+        mailbox: mailbox_of(machines.first().copied())?,
+        machines,
         caller: caller as usize,
         parts: Vec::new(),
         blocks: VecDeque::new(),
     })
+}
+
+impl LogCaller {
+    fn registered(&self, shard: u32) -> Option<Arc<Registered>> {
+        registry::get(*self.machines.get(shard as usize)?)
+    }
 }
 
 #[napi]
@@ -58,8 +69,12 @@ impl LogCaller {
         continues: bool,
         is_patient: bool,
     ) -> Result<(), Refused> {
-        let requests =
-            guarded(|| Ok(heap::copy(&bytes[..length as usize]))).inspect_err(|_| self.parts.clear())?;
+        let copy = || {
+            let chunk = &bytes[..length as usize];
+            self.registered(shard).inspect(|shard| add_intents(shard, chunk));
+            Ok(heap::copy(chunk))
+        };
+        let requests = guarded(copy).inspect_err(|_| self.parts.clear())?;
         self.parts.push(Submission {
             shard: shard as u16,
             caller: self.caller,
@@ -84,6 +99,15 @@ impl LogCaller {
             id,
             at,
         })]);
+    }
+
+    /// Whether a read of this process has found an intent whose write it has not applied yet (rule F12).
+    #[napi(catch_unwind)]
+    pub fn awaits_intent(&self, shard: u32) -> bool {
+        self.registered(shard).is_some_and(|shard| {
+            let (page, machine) = (shard.machine.page(), &shard.machine);
+            page.is_some_and(|page| page.awaited_intent(machine.now_ns(), machine.applied()).is_some())
+        })
     }
 
     /// Wakes the shard worker, unless it has already taken the requests.

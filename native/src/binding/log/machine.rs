@@ -3,6 +3,7 @@
 use super::super::state_machine::{registered, shard, with_machine};
 use crate::keyspace::EvictionPlan;
 use crate::keyspace::changes::history::TermStart;
+use crate::keyspace::registry::{self, Registered};
 use crate::log::{EntryId, Fault, Index, Machine, Room};
 use crate::state_machine::{Control, EntryPayload, Outcomes, SessionId, mark_entry};
 use crc_fast::CrcAlgorithm;
@@ -53,9 +54,14 @@ impl Machine for MachineRef {
 
     fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault> {
         if let Some(id) = self.machine {
-            mark_entry(&*registered(id)?, index, payload);
+            let shard = registered(id)?;
+            mark_entry(&shard.keyspace, shard.machine.dirty_keys(), index, payload);
         }
         Ok(())
+    }
+
+    fn registered(&self) -> Option<Arc<Registered>> {
+        self.machine.and_then(registry::get)
     }
 
     fn hear_time(&self, group_ms: i64) {

@@ -322,7 +322,12 @@ impl ShardLog {
 
     #[napi(catch_unwind)]
     pub fn set_supply(&self, id: f64, supply: u32) -> Result<(), Refused> {
-        let supplies = [Supply::Nothing, Supply::Entries, Supply::Snapshot];
+        let supplies = [
+            Supply::Nothing,
+            Supply::Entries,
+            Supply::Snapshot,
+            Supply::Applied,
+        ];
         self.for_follower(id, |progress, _| progress.supply = supplies[supply as usize])
     }
 

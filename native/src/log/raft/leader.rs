@@ -173,7 +173,7 @@ impl Leader {
                 (Supply::Nothing, _) | (_, State::Snapshot) => {}
                 // Only under partial replication: see `leader/partial.rs`.
                 (Supply::Snapshot, _) => sender.supply_snapshot(progress),
-                (Supply::Entries, State::Probe) => {
+                (Supply::Entries | Supply::Applied, State::Probe) => {
                     // An empty follower gets a snapshot if the log is larger than the data (rule S6). Each rejection
                     // triggers only one attempt, so if the snapshot fails, the follower gets the entries.
                     if std::mem::take(&mut progress.is_empty) && conditions.has(Condition::LogExceedsData) {
@@ -182,7 +182,7 @@ impl Leader {
                         sender.probe(progress);
                     }
                 }
-                (Supply::Entries, State::Replicate) => {
+                (Supply::Entries | Supply::Applied, State::Replicate) => {
                     sender.replicate(progress);
                     self.is_commit_delayed |= sender.delays_commit(progress, self.announcement.send_at);
                 }
@@ -239,11 +239,20 @@ impl Sender<'_> {
         }
     }
 
+    /// Returns the last entry that the follower may receive now.
+    fn last_for(&self, progress: &Progress) -> Index {
+        if progress.feeds_applied() {
+            self.entries.applied()
+        } else {
+            self.entries.last_index()
+        }
+    }
+
     fn replicate(&mut self, progress: &mut Progress) {
         if std::mem::take(&mut progress.is_overdue) {
             self.append(progress, Content::Probe);
         }
-        while progress.next <= self.entries.last_index()
+        while progress.next <= self.last_for(progress)
             && progress.has_room(&self.options.limits)
             && self.outbox.has_room(progress.id)
             && let Some((last, bytes)) = self.append(progress, Content::Entries)
@@ -258,7 +267,8 @@ impl Sender<'_> {
         if progress.sent_commit >= self.entries.applied() || !self.outbox.has_room(progress.id) {
             return false;
         }
-        let is_due = progress.awaited > progress.sent_commit || self.now >= send_at;
+        let is_due =
+            progress.awaited > progress.sent_commit || self.now >= send_at || progress.feeds_applied();
         if is_due {
             self.append(progress, Content::Commit);
         }
@@ -273,11 +283,10 @@ impl Sender<'_> {
             self.request_snapshot(progress);
             return None;
         };
+        let (last, feeds_applied) = (self.last_for(progress), progress.feeds_applied());
         let available = if content == Content::Entries {
             // After a failed read, the driver compacts the log past the damage, and the follower gets a snapshot.
-            let fetched = progress
-                .reader
-                .fetch(self.entries, index, self.entries.last_index());
+            let fetched = progress.reader.fetch(self.entries, index, last);
             fetched.ok().filter(|entries| entries.len() > 0)?
         } else {
             Iter::default()
@@ -287,7 +296,11 @@ impl Sender<'_> {
             previous: EntryId { index, term },
             commit: self.entries.applied(),
             sent_at: self.now,
-            is_quiet: content == Content::Commit,
+            is_quiet: match content {
+                Content::Entries => feeds_applied && progress.quiet.extend(bytes, &self.options.limits),
+                Content::Probe => false,
+                Content::Commit => true,
+            },
         };
         let envelope = Envelope {
             from: self.options.id,

@@ -26,6 +26,9 @@ pub enum Supply {
     Entries,
     /// Only a snapshot, because the follower has dropped its data under partial replication: see `log/partial.rs`.
     Snapshot,
+    /// Like [`Supply::Entries`], but each entry only after the leader has applied it, and with few acknowledgements.
+    /// No commit waits for this follower, which reads through the commit page (rule F11).
+    Applied,
 }
 
 /// An `append` with entries that the follower has not acknowledged.
@@ -33,6 +36,27 @@ pub enum Supply {
 struct Inflight {
     last: Index,
     bytes: u64,
+}
+
+/// The messages with entries since the last one that asked for a reply (rule F11).
+#[derive(Debug, Default)]
+pub struct QuietRun {
+    messages: usize,
+    bytes: u64,
+}
+
+impl QuietRun {
+    /// Adds a message, or returns false if it has to ask for a reply. So the window never fills with quiet messages
+    /// alone. After the last one, [`Progress::check_timeout`] asks for a reply.
+    pub fn extend(&mut self, bytes: u64, limits: &Limits) -> bool {
+        self.messages += 1;
+        self.bytes += bytes;
+        let fits = self.messages < limits.inflight_messages / 4 && self.bytes < limits.inflight_bytes / 4;
+        if !fits {
+            *self = QuietRun::default();
+        }
+        fits
+    }
 }
 
 /// One follower in one term. `matched` is always less than `next`, and never decreases.
@@ -67,6 +91,7 @@ pub struct Progress {
     pub(super) is_empty: bool,
     inflights: VecDeque<Inflight>,
     inflight_bytes: u64,
+    pub(super) quiet: QuietRun,
     /// When the oldest unacknowledged message was sent, or the last acknowledgement arrived if that was later.
     waiting_since: Ms,
     /// Whether acknowledgements are overdue, so that the leader has to probe for the last entry sent.
@@ -97,6 +122,7 @@ impl Progress {
             is_empty: false,
             inflights: VecDeque::new(),
             inflight_bytes: 0,
+            quiet: QuietRun::default(),
             waiting_since: now,
             is_overdue: false,
             sent_commit: 0,
@@ -127,6 +153,11 @@ impl Progress {
     /// Whether the window allows another message with entries.
     pub(super) fn has_room(&self, limits: &Limits) -> bool {
         self.inflights.len() < limits.inflight_messages && self.inflight_bytes < limits.inflight_bytes
+    }
+
+    /// Whether entries wait until the leader has applied them. A probe does not, and always asks for a reply.
+    pub(super) fn feeds_applied(&self) -> bool {
+        self.supply == Supply::Applied && self.state == State::Replicate
     }
 
     /// Records a message with the entries up to `last`.

@@ -1,0 +1,219 @@
+//! One process's access to a commit page.
+
+use super::{CommitPage, DirtyKeys, Intent, Intents, Keyspace};
+use crate::platform::SharedMemory;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use twox_hash::XxHash3_64;
+
+/// Must change with the layout of the page, and with the meaning of any field. Releases that differ in it keep their
+/// read leases.
+const LAYOUT_VERSION: u64 = 1;
+
+/// Has only atomics, so any bytes that another process stores are valid.
+#[derive(Debug)]
+#[repr(C)]
+struct Layout {
+    page: CommitPage,
+    intents: Intents,
+}
+
+/// The memory of a commit page. It is unmapped when the last reader has left it.
+#[derive(Debug)]
+pub struct PageMemory(Backing);
+
+#[derive(Debug)]
+enum Backing {
+    Shared(SharedMemory),
+    /// The simulator runs all its processes in one, on every system.
+    Heap(Box<Layout>),
+}
+
+impl PageMemory {
+    /// The size of a page.
+    pub const BYTES: usize = size_of::<Layout>();
+
+    /// Uses memory that other processes can map.
+    pub fn shared(memory: SharedMemory) -> PageMemory {
+        assert_eq!(memory.size(), PageMemory::BYTES);
+        PageMemory(Backing::Shared(memory))
+    }
+
+    /// Returns zeroed memory that only this process can use.
+    pub fn on_heap() -> PageMemory {
+        // SAFETY: zeroes are valid atomics.
+        PageMemory(Backing::Heap(unsafe { Box::new_zeroed().assume_init() }))
+    }
+
+    /// Returns `None` for memory on the heap.
+    pub fn as_shared(&self) -> Option<&SharedMemory> {
+        match &self.0 {
+            Backing::Shared(memory) => Some(memory),
+            Backing::Heap(_) => None,
+        }
+    }
+
+    #[inline]
+    fn layout(&self) -> &Layout {
+        match &self.0 {
+            // SAFETY: the mapping has the size of a `Layout` for as long as it lives, and starts at a page boundary.
+            Backing::Shared(memory) => unsafe { memory.start().cast().as_ref() },
+            Backing::Heap(layout) => layout,
+        }
+    }
+
+    /// The difference between the lease clock of this process and that of the machine, which the page uses.
+    fn clock_offset_ns(&self) -> io::Result<i64> {
+        self.as_shared()
+            .map_or(Ok(0), |_| crate::platform::boottime_offset_ns())
+    }
+}
+
+/// A commit page, as the voter or a standby sees it. All times are on the lease clock of this process.
+#[derive(Debug)]
+pub struct PageView {
+    memory: Arc<PageMemory>,
+    name: u64,
+    is_voter: bool,
+    clock_offset_ns: i64,
+    /// The newest [`Intent`] that a read of this process has found, or 0. The next read barrier waits for it.
+    found: AtomicU64,
+}
+
+impl PageView {
+    fn new(memory: Arc<PageMemory>, name: &str, is_voter: bool) -> io::Result<PageView> {
+        Ok(PageView {
+            clock_offset_ns: memory.clock_offset_ns()?,
+            memory,
+            name: XxHash3_64::oneshot_with_seed(LAYOUT_VERSION, name.as_bytes()),
+            is_voter,
+            found: AtomicU64::new(0),
+        })
+    }
+
+    /// Opens a page in zeroed memory, as the voter. It serves no reads before [`PageView::renew`].
+    pub fn open(memory: PageMemory, name: &str, commit: u64) -> io::Result<PageView> {
+        let view = PageView::new(Arc::new(memory), name, true)?;
+        view.page().open(view.name, commit);
+        Ok(view)
+    }
+
+    /// Attaches to a page as a standby. Returns `None` unless the page is open and has this `name`.
+    pub fn attach(memory: Arc<PageMemory>, name: &str) -> io::Result<Option<PageView>> {
+        Ok(Some(PageView::new(memory, name, false)?).filter(PageView::is_open))
+    }
+
+    #[inline]
+    fn page(&self) -> &CommitPage {
+        &self.memory.layout().page
+    }
+
+    #[inline]
+    fn intents(&self) -> &Intents {
+        &self.memory.layout().intents
+    }
+
+    #[inline]
+    fn machine_ns(&self, own_ns: u64) -> u64 {
+        own_ns.saturating_add_signed(-self.clock_offset_ns)
+    }
+
+    /// The memory to offer to standbys. `None` on a standby.
+    pub fn offered(&self) -> Option<&Arc<PageMemory>> {
+        self.is_voter.then_some(&self.memory)
+    }
+
+    /// The keys that the voter marks before it applies an entry. `None` on a standby.
+    pub fn dirty_keys(&self) -> Option<&DirtyKeys> {
+        self.is_voter.then(|| &self.page().dirty_keys)
+    }
+
+    /// Whether the voter has not closed the page.
+    pub fn is_open(&self) -> bool {
+        self.page().is_open_as(self.name)
+    }
+
+    /// On the voter, sets until when the page serves reads. 0 stops them.
+    pub fn renew(&self, until_ns: u64) {
+        if self.is_voter {
+            let until_ns = if until_ns == 0 {
+                0
+            } else {
+                self.machine_ns(until_ns)
+            };
+            self.page().set_alive_until(until_ns);
+        }
+    }
+
+    /// On the voter, closes the page for good.
+    pub fn close(&self) {
+        if self.is_voter {
+            self.page().close();
+        }
+    }
+
+    /// See [`CommitPage::is_alive`].
+    pub fn is_alive(&self, now_ns: u64) -> bool {
+        self.page().is_alive(self.machine_ns(now_ns))
+    }
+
+    /// See [`CommitPage::allows`].
+    #[inline]
+    pub fn allows(&self, keyspace: &Keyspace, now_ns: u64, applied: u64, keys: Option<&[&[u8]]>) -> bool {
+        self.page()
+            .allows(keyspace, self.machine_ns(now_ns), applied, keys)
+    }
+
+    /// See [`CommitPage::read_index`].
+    pub fn read_index(&self, at_ns: u64) -> Option<u64> {
+        self.page().read_index(self.machine_ns(at_ns))
+    }
+
+    /// See [`Intents::add`].
+    pub fn add_intent(&self, hash: u64, now_ns: u64, applied: u64) {
+        self.intents().add(hash, self.machine_ns(now_ns), applied);
+    }
+
+    /// See [`Intents::appended`].
+    pub fn appended(&self, hash: u64, index: u64) {
+        self.intents().appended(hash, index);
+    }
+
+    /// Returns whether any of `keys` has an intent. If so, the next read barrier of this process waits for it.
+    #[inline]
+    pub fn finds_intent(&self, keyspace: &Keyspace, now_ns: u64, applied: u64, keys: &[&[u8]]) -> bool {
+        let now_ns = self.machine_ns(now_ns);
+        let find = |key: &&[u8]| self.intents().find(keyspace.hash_of(key), now_ns, applied);
+        let newest = keys.iter().filter_map(find).map(|intent| intent.0).max();
+        newest
+            .map(|intent| self.found.fetch_max(intent, Relaxed))
+            .is_some()
+    }
+
+    /// Returns the intent for which a read barrier has to wait.
+    pub fn awaited_intent(&self, now_ns: u64, applied: u64) -> Option<Intent> {
+        let intent = Intent(self.found.load(Relaxed));
+        let is_outstanding = self
+            .intents()
+            .is_outstanding(intent, self.machine_ns(now_ns), applied);
+        is_outstanding.then_some(intent)
+    }
+
+    /// Called when a barrier has waited for `intent`. On a hot key, its slot soon has a later index, for which the next
+    /// barriers should not wait.
+    pub fn forget_intent(&self, intent: Intent) {
+        let _ = self.found.compare_exchange(intent.0, 0, Relaxed, Relaxed);
+    }
+
+    /// See [`Intents::index_of`].
+    pub fn index_of(&self, intent: Intent) -> Option<u64> {
+        self.intents().index_of(intent)
+    }
+
+    /// When reads stop waiting for `intent`.
+    pub fn lapses_at_ns(&self, intent: Intent) -> u64 {
+        intent.lapses_at_ns().saturating_add_signed(self.clock_offset_ns)
+    }
+}
