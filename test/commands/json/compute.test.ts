@@ -1,12 +1,11 @@
 /** `getOrCompute` with callers in several stores that have the same data. */
 
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { TestCluster } from '../../support/cluster.js';
 import { ROOT } from '../../support/markdown.js';
 import { sendSignal } from '../../support/processes.js';
+import { kill, startProgram } from '../../support/program.js';
 import { redisVersion, startRedis } from '../../support/redis.js';
 
 const PATIENT = { timeout: 20_000, interval: 5 };
@@ -212,22 +211,24 @@ for (const { name, start, isMissing } of DEPLOYMENTS) {
   });
 }
 
-/** Starts a process that computes `key` until it receives a line, and that prints a line when it has the claim. */
+/** Starts a process that computes `key` until it receives SIGCONT, and then prints the result. Resolves when it has the claim. */
 async function computingProcess(options: OpenOptions, key: string) {
   const program = `
     import { once } from 'node:events';
     import { open } from 'holdfast';
     const store = await open(${JSON.stringify(options)});
-    await store.json().getOrCompute('${key}', async () => {
+    const continued = once(process, 'SIGCONT');
+    const result = await store.json().getOrCompute('${key}', async () => {
       console.log('computing');
-      await once(process.stdin, 'data');
+      await continued;
       return 'of the process';
     });
-    process.exit();`;
-  const child = spawn(process.execPath, ['--input-type=module', '-e', program], { cwd: ROOT });
-  onTestFinished(() => void child.kill('SIGKILL'));
-  await once(child.stdout, 'data');
-  return child;
+    console.log(result);`;
+  const running = startProgram(process.execPath, ['--input-type=module', '-e', program], { cwd: ROOT });
+  onTestFinished(() => kill(running.child));
+  // Unlike a wait for an event, this shows the output of a process that has crashed or hangs.
+  await expect.poll(running.output, PATIENT).toContain('computing\n');
+  return running;
 }
 
 test('callers take over from a killed and from a paused process, and the first result is stored', {
@@ -239,18 +240,18 @@ test('callers take over from a killed and from a paused process, and the first r
     computingProcess(remote, 'killed'),
     computingProcess(remote, 'paused'),
   ]);
-  killed.kill('SIGKILL');
-  sendSignal(paused, 'SIGSTOP');
+  killed.child.kill('SIGKILL');
+  sendSignal(paused.child, 'SIGSTOP');
   const [compute, second] = [vi.fn(() => 'taken over'), pending()];
-  const calls = [a, b, a, b].map((store) => store.json().getOrCompute('killed', compute));
+  const limit = { timeoutMs: PATIENT.timeout };
+  const calls = [a, b, a, b].map((store) => store.json().getOrCompute('killed', compute, limit));
   const late = a.json().getOrCompute('paused', second.compute);
   expect(await Promise.all(calls)).toEqual(Array(4).fill('taken over'));
   expect(compute).toHaveBeenCalledOnce();
 
-  await second.started;
-  paused.kill('SIGCONT');
-  paused.stdin.write('\n');
-  await once(paused, 'exit');
+  await expect.poll(() => second.compute, PATIENT).toHaveBeenCalled();
+  paused.child.kill('SIGCONT');
+  await expect.poll(paused.output, PATIENT).toContain('of the process\n');
   second.resolve('second');
   expect([await late, await a.json().get('paused')]).toEqual(['second', 'of the process']);
 });
