@@ -242,19 +242,16 @@ export function describeBlocking(open: Open): void {
       expect(await popped).toEqual({ key: Buffer.from([0xff, 0]), item: bytes });
     });
 
-    test('readers of a stream are all served, in order', async () => {
+    // Readers take nothing from each other, so they do not queue. With a log, a later one can get its reply first.
+    test('readers of a stream are all served', async () => {
       await on.db.xadd('s', { old: 1 }, { id: '1-0' });
       const old = [{ key: 's', entries: [{ id: '1-0', fields: [['old', '1']] }] }];
       expect(await on.db.xreadBlocking({ s: '0' })).toEqual(old);
-      const order: number[] = [];
-      const waits = [0, 1, 2].map((i) =>
-        on.db.xreadBlocking({ s: '$', other: '$' }, { count: 1 }).finally(() => order.push(i)),
-      );
+      const waits = [0, 1, 2].map(() => on.db.xreadBlocking({ s: '$', other: '$' }, { count: 1 }));
       expect(await state(Promise.race(waits))).toBe('waits');
       await on.db.multi().xadd('s', { f: 'v' }, { id: '2-0' }).xadd('s', { f: 'w' }, { id: '3-0' }).exec();
       const read = { key: 's', entries: [{ id: '2-0', fields: [['f', 'v']] }] };
       expect(await Promise.all(waits)).toEqual([[read], [read], [read]]);
-      expect(order).toEqual([0, 1, 2]);
       expect(await on.db.xreadBlocking({ s: '$' }, { timeoutMs: 20 })).toBeNull();
     });
 

@@ -17,7 +17,7 @@ export const ON_EVERY_SERVER: Skipped = {
     'blocking commands: after the timeout of a client, the next one is served',
     'blocking commands: a key of another type is refused at once, and later left alone',
     'blocking commands: an error ends the wait of the client that receives it',
-    'blocking commands: readers of a stream are all served, in order',
+    'blocking commands: readers of a stream are all served',
     'blocking commands: consumers share what comes, first come, first served',
   ],
 };
