@@ -138,6 +138,8 @@ export function workOf({ name, report }: ConnectedPeer): Work[] {
 
 /** The connections to other peers. Messages can be lost. */
 export interface Network {
+  /** On a standby: the process that has the directory lock. */
+  readonly active?: MemberId | undefined;
   /** On a standby: asks the active process for its commit pages (rule F9). Throws `IO`. */
   requestPages?(): PageRequest | undefined;
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;

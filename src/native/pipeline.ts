@@ -25,6 +25,11 @@ export interface PipelineFunctions {
   runPipeline(input: Buffer, state: Int32Array, client: string): Encoded;
   /** Counts as a read for which each shard needs a lease. Returns whether every readable shard has one now. */
   asksForLease(): boolean;
+  /**
+   * With a commit page, stores the intents of `argv` and of the requests at the start of `input`, without sending them
+   * (rule F12). Returns whether there were any.
+   */
+  announceWrites(argv: readonly Argument[], input: Buffer): boolean;
   /** Finds the reads of one shard at the start of the input, and runs none of them. */
   measureReads(input: Buffer, state: Int32Array): void;
   /**

@@ -1,4 +1,4 @@
-//! Opens, offers and attaches commit pages (rule F9). `src/native/addon-commit-page.ts` documents the functions.
+//! Opens, offers and attaches commit pages (rule F9). `src/native/addon-read-lease.ts` documents the functions.
 
 use super::runtime::guard::{Refused, finalize};
 use super::state_machine::{IO, NS_PER_MS, registered};

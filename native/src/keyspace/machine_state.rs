@@ -127,13 +127,13 @@ impl MachineState {
     }
 
     /// Returns why a read may run now, or `None` if it needs a barrier. `keys` returns the keys of the read, or `None`
-    /// if they are not all known. Only with `may_wait` does the read yield to an intent (rule F12), or request a read
+    /// if they are not all known. Only with `asks` does the read yield to an intent (rule F12), or request a read
     /// lease (rule F7).
     #[inline]
     pub fn read_proof<'a, K: AsRef<[&'a [u8]]>>(
         &self,
         keyspace: &Keyspace,
-        may_wait: bool,
+        asks: bool,
         keys: impl FnOnce() -> Option<K>,
     ) -> Option<ReadProof> {
         let now_ns = self.now_ns();
@@ -142,19 +142,19 @@ impl MachineState {
             return match is_leader {
                 true => Some(ReadProof::LeaderLease),
                 false => {
-                    (self.read_lease_allows(keyspace, now_ns, may_wait, keys)).then_some(ReadProof::ReadLease)
+                    (self.read_lease_allows(keyspace, now_ns, asks, keys)).then_some(ReadProof::ReadLease)
                 }
             };
         };
         let (keys, applied) = (keys(), self.applied());
         let keys = keys.as_ref().map(K::as_ref);
-        if may_wait && page.finds_intent(keyspace, now_ns, applied, keys.unwrap_or_default()) {
+        if asks && page.finds_intent(keyspace, now_ns, applied, keys.unwrap_or_default()) {
             return None;
         }
         if is_leader {
             return Some(ReadProof::LeaderLease);
         }
-        if may_wait {
+        if asks {
             self.note_demand();
         }
         (page.allows(keyspace, now_ns, applied, keys)).then_some(ReadProof::CommitPage)

@@ -48,7 +48,7 @@ mod upstream;
 pub use crate::value::STRING_BYTES_MAX;
 pub use changes::notify::{Class, Classes, Listeners};
 pub use changes::watch::Watch;
-pub use commit_page::{Intent, PageMemory, PageView};
+pub use commit_page::{INTENT_LIFE_NS, Intent, PageMemory, PageView};
 pub use comparison::ComparisonCursor;
 pub use db::{Db, Expiry};
 pub use dirty_keys::DirtyKeys;

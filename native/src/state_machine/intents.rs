@@ -5,7 +5,9 @@ use super::{Cursor, EntryPayload};
 use crate::command::{Args, Spec, resolve, split_database};
 use crate::keyspace::registry::Registered;
 use crate::keyspace::{Keyspace, PageView};
+use crate::resp::Argv;
 use crate::version::LOCAL;
+use std::cell::Cell;
 
 /// Whether reads wait for a command. Session stores renew a TTL on every request, so each request's read would wait for
 /// the previous one's sync. A watch changes nothing that a read returns.
@@ -46,6 +48,18 @@ pub fn add_intents(registered: &Registered, chunk: &[u8]) {
     while let Some(request) = cursor.sized("a request").ok().and_then(Request::parse) {
         each_hash(keyspace, &request, |hash| page.add_intent(hash, now_ns, applied));
     }
+}
+
+/// Stores the intents of a command that its connection cannot send yet. Returns whether it has any.
+pub fn announce_intents(registered: &Registered, argv: Argv<'_>) -> bool {
+    let (machine, has_any) = (&registered.machine, Cell::new(false));
+    if let Some(page) = machine.page() {
+        each_hash(&registered.keyspace, &Request::Command(argv), |hash| {
+            page.add_intent(hash, machine.now_ns(), machine.applied());
+            has_any.set(true);
+        });
+    }
+    has_any.get()
 }
 
 /// Gives the intents of the entry at `index` their index. The voter calls this when it appends the entry.

@@ -26,7 +26,7 @@ pub(crate) use entry_payload::Cursor;
 pub use entry_payload::{
     BatchHeader, Clocks, EntryPayload, MalformedPayload, PayloadHeader, PayloadWriter, SessionBatch,
 };
-pub use intents::{add_intents, resolve_intents};
+pub use intents::{add_intents, announce_intents, resolve_intents};
 pub use outcomes::{Outcome, OutcomeKind, Outcomes};
 pub use session::{IDLE_MS, SessionId, Sessions};
 pub use work::Work;

@@ -123,7 +123,10 @@ function defer<R>(
 /** Sends a write to the log, and a read to the read path. Not async, so that a write allocates only one promise. */
 function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
   const writes = operation.requests.some(({ command }) => command.write);
-  return writes ? sendToLog(deps, operation, true) : deps.readPath.read(deps, operation, strategy);
+  if (writes) return sendToLog(deps, operation, true);
+  if (strategy === 'quickest' && operation.requests[0]?.keepsOrder)
+    return operation.read(deps.linearizable, operation.requests) ?? sendToLog(deps, operation, false);
+  return deps.readPath.read(deps, operation, strategy);
 }
 
 const isOutOfSpace = (client: ShardClient): boolean => client.isOutOfSpace;
@@ -274,9 +277,7 @@ export class ReplicatedExecutor implements Executor {
         decode: this.#decode,
         read: (handle, [own = request]) => handle.call(own.argv),
       };
-      const reply = request.keepsOrder
-        ? (operation.read(this.reads, operation.requests) ?? sendToLog(this.#deps, operation, false))
-        : run(this.#deps, operation, 'quickest');
+      const reply = run(this.#deps, operation, 'quickest');
       return reply instanceof Promise ? reply : timeSlice.resolve(reply);
     } catch (error) {
       return timeSlice.reject(error);

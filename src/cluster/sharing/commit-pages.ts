@@ -28,7 +28,7 @@ export interface PageOffer {
 /** Dependencies of {@link CommitPages}. */
 export interface CommitPagesDeps {
   readonly setup: WorkerSetup;
-  readonly network: Pick<Network, 'connected' | 'requestPages'>;
+  readonly network: Pick<Network, 'connected' | 'active' | 'requestPages'>;
   readonly clock: Pick<Clock, 'now'>;
   readonly alarm: Pick<Alarm, 'maintainSoon'>;
   readonly debug: Debug | undefined;
@@ -61,9 +61,16 @@ export class CommitPages {
   }
 
   /** On a standby without a page in this shard: the reason. */
-  whyNone({ page }: ShardDriver): string | undefined {
-    if (this.#deps.setup.standbyOf === undefined || page.exists) return undefined;
-    return page.obstacle ?? this.#failure ?? 'this process is attaching';
+  whyNone(driver: ShardDriver): string | undefined {
+    if (this.#deps.setup.standbyOf === undefined || driver.page.exists) return undefined;
+    return this.#obstacleOf(driver) ?? this.#failure ?? 'this process is attaching';
+  }
+
+  #obstacleOf({ page, raft }: ShardDriver): string | undefined {
+    const { active, connected } = this.#deps.network;
+    if (page.obstacle !== undefined) return page.obstacle;
+    if (raft.leader !== active) return 'the voter is not a process of this directory';
+    return connected.has(active) ? undefined : 'the active process is not connected';
   }
 
   /** Called in each maintenance pass. */
@@ -92,17 +99,11 @@ export class CommitPages {
   }
 
   #wantsPage(driver: ShardDriver): boolean {
-    return (
-      !driver.page.exists && driver.page.obstacle === undefined && this.#leaderRunOf(driver) !== undefined
-    );
-  }
-
-  #leaderRunOf({ raft }: ShardDriver): string | undefined {
-    return this.#deps.network.connected.get(raft.leader)?.runId;
+    return !driver.page.exists && this.#obstacleOf(driver) === undefined;
   }
 
   #receive(request: PageRequest): void {
-    const { clock, alarm, drivers } = this.#deps;
+    const { clock, alarm, network, drivers } = this.#deps;
     const pages = request.receive();
     if (pages === null) {
       if (clock.now() >= this.#retryAtMs) this.#fail('the active process does not reply');
@@ -110,7 +111,8 @@ export class CommitPages {
     }
     const wanting = drivers().filter((driver) => this.#wantsPage(driver));
     try {
-      for (const driver of wanting) driver.page.attach(pages, this.#leaderRunOf(driver) ?? '');
+      for (const { page, raft } of wanting)
+        page.attach(pages, network.connected.get(raft.leader)?.runId ?? '');
     } finally {
       pages.close();
     }

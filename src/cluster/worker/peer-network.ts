@@ -217,6 +217,10 @@ export class PeerNetwork implements Network {
     return this.run.membership.bootstrap;
   }
 
+  get active(): MemberId | undefined {
+    return this.sockets.active;
+  }
+
   requestPages(): PageRequest | undefined {
     return this.sockets.requestPages();
   }

@@ -50,7 +50,8 @@ export function blockedRequest(
     format: `RESP${protocol}${executor.isPatient ? ' patient' : ''}`,
     database,
     nothing: protocol === 2 ? '*-1\r\n' : '_\r\n',
-    run: (attempt) => executor.execute({ ...attempt, database }, protocol, 'quickest'),
+    // The connection is blocked, so none of its writes can overtake a read at a barrier.
+    run: (attempt) => executor.execute({ ...attempt, database, keepsOrder: false }, protocol, 'quickest'),
     findsNothing: (attempt, keys) => executor.findsNothing?.(attempt, keys, mayHaveWrites) ?? false,
     isNothing: (reply) => NOTHING.includes(reply),
     valueOf: decodeOrThrow,

@@ -47,6 +47,9 @@ export interface ConnectionEvents {
   onClosed(): void;
 }
 
+/** Takes the place of a deferred request that was announced with an earlier piece. */
+const NO_WRITE = [Buffer.from('PING')];
+
 /** Reads the requests of a client, and sends the replies. */
 export class Connection implements ClientConnection {
   readonly #socket: Duplex;
@@ -234,7 +237,15 @@ export class Connection implements ClientConnection {
     this.#parser.push(piece);
     this.#dispatcher.stall.received(piece.length);
     this.#advance();
+    this.#announceWrites(piece);
     if (this.inputBytes > 0) this.#events.checkInput();
+  }
+
+  /** Passes on the requests of `piece` that have to wait. Those that have started already have their intents. */
+  #announceWrites(piece: Buffer): void {
+    if (this.#deferred === undefined) return;
+    const waiting = piece.subarray(Math.max(0, piece.length - this.inputBytes));
+    this.#dispatcher.announceWrites(waiting.length < piece.length ? this.#deferred : NO_WRITE, waiting);
   }
 
   /** Runs the requests that can run now, and sends the replies that are ready. */
@@ -330,6 +341,7 @@ export class Connection implements ClientConnection {
         : limits.respTurnBytes;
       if (this.#turnBytes >= turnBytesMax) this.#yield();
     }
+    if (this.#deferred === undefined && this.inputBytes === 0) this.#dispatcher.inputStarted();
     // If more requests could run, the remaining bytes are an incomplete request.
     if (this.#inputEnd && this.#deferred === undefined && this.#mayAccept) this.#ended = true;
   }

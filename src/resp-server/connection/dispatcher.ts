@@ -89,6 +89,8 @@ export class Dispatcher {
   protected barrierReads = 0;
   /** Whether a request has become pending in this turn. Further reads of the turn share its barrier or log entry. */
   #hasNewRequest = false;
+  /** Whether {@link announceWrites} has found a write that may still be in the input. */
+  #hasAnnouncedWrites = false;
   #blocked: Blocked | undefined;
   /** Whether a command of the server is running, alone or in a transaction. No other request runs meanwhile. */
   #exclusive = false;
@@ -169,6 +171,29 @@ export class Dispatcher {
     this.waits.stop(error);
   }
 
+  /**
+   * Stores the intents of writes that wait behind the pending requests (rule F12). An application shares one connection,
+   * so one user's login can wait for the sync of another user's write, while the browser already follows its redirect.
+   */
+  announceWrites(argv: readonly Buffer[], input: Buffer): void {
+    if (this.logRequests + this.barrierReads === 0 || this.isAnonymous) return;
+    if (this.#executor.handle.announceWrites(argv, input)) this.#hasAnnouncedWrites = true;
+  }
+
+  /** Called when all requests of the input have started. */
+  inputStarted(): void {
+    this.#hasAnnouncedWrites = false;
+  }
+
+  /**
+   * Makes a read ahead of announced writes use the log, unless it can run immediately. At a barrier, it could wait for
+   * the intent of a write that is waiting for this very read.
+   */
+  #aheadOfWrites(request: Request): Request {
+    if (!this.#hasAnnouncedWrites || this.#executor.refuses?.([request])) return request;
+    return { ...request, keepsOrder: true };
+  }
+
   /** Starts the requests of the input that need no {@link dispatch}. Returns `undefined` if the first one does. */
   readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
     const isWaiting = this.#blocked !== undefined || this.#exclusive;
@@ -179,6 +204,7 @@ export class Dispatcher {
       inLog: this.logRequests,
       atBarrier: this.barrierReads,
       hasNewRequest: this.#hasNewRequest,
+      hasAnnouncedWrites: this.#hasAnnouncedWrites,
     });
     if (pipeline?.replies instanceof Promise) {
       const isLogged = !pipeline.awaitsBarrier;
@@ -362,7 +388,7 @@ export class Dispatcher {
     }
     if (this.#overdueReply !== undefined) return this.#refuseCommand('EXEC', this.#overdueReply);
     const writes = queue.writes || this.#watched.any;
-    const requests = queue.requests.map((request) => this.#withCaller(request, writes));
+    const requests = queue.requests.map((request) => this.#aheadOfWrites(this.#withCaller(request, writes)));
     if (writes) this.noteWrites(requests);
     if (requests.length < queue.length) return this.#execMixed(queue, requests);
     if (!writes && !this.admitsReads(requests)) return undefined;
@@ -403,7 +429,8 @@ export class Dispatcher {
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
     if (this.logRequests > 0 && !command.write && command.keys === 'all') return undefined;
     const origin = this.client.tracking?.origin;
-    const request = this.#withCaller({ argv, command, database, origin }, command.write);
+    const called = this.#withCaller({ argv, command, database, origin }, command.write);
+    const request = command.keys === 'all' ? called : this.#aheadOfWrites(called);
     if (!command.write && !this.admitsRead(request)) return undefined;
     if (this.client.cluster.isEnabled && command.isPerNode)
       return this.#run([request], command.write, (strategy) =>
@@ -501,7 +528,8 @@ export class Dispatcher {
     const reply = start(strategy);
     if (!(reply instanceof Promise)) return reply;
     this.#order.add(requests);
-    return this.#counted(reply, writes || strategy === 'log');
+    const keepsOrder = strategy === 'quickest' && requests[0]?.keepsOrder === true;
+    return this.#counted(reply, writes || keepsOrder || strategy === 'log');
   }
 
   async #counted(reply: Promise<Encoded>, logged: boolean): Promise<Encoded> {

@@ -34,6 +34,8 @@ export interface PendingCounts {
   readonly atBarrier: number;
   /** Whether one of the requests has started in this turn. */
   readonly hasNewRequest: boolean;
+  /** Whether the input has writes with intents, so that reads must not wait for a barrier (rule F12). */
+  readonly hasAnnouncedWrites: boolean;
 }
 
 /** Returns whether requests for a shard may start now. Otherwise the dispatcher delays, redirects or refuses them. */
@@ -137,6 +139,7 @@ export class Pipelines {
   protected startWaiting(input: Buffer, state: Int32Array, pending: PendingCounts): Pipeline | undefined {
     const logged = this.sendToLog(input, state, pending);
     if (logged !== undefined || pending.inLog > 0 || this.executor.afterBarrier === undefined) return logged;
+    if (pending.hasAnnouncedWrites) return undefined;
     this.executor.handle.measureReads(input, state);
     if (state[PipelineState.count] === 0 || !this.mayStart(state[PipelineState.shard] ?? 0, true))
       return undefined;

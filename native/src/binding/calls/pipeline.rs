@@ -21,6 +21,7 @@ use crate::keyspace::{DATABASE_PREFIX, DATABASES, Database, NO_MEMORY};
 use crate::nonblocking;
 use crate::reply::Reply;
 use crate::resp::{Argv, Progress, Protocol, encode_reply, encode_request, parse_request};
+use crate::state_machine::announce_intents;
 use crate::version::LOCAL;
 use napi_sys::{self as sys, TypedarrayType, napi_env, napi_value};
 use std::cell::Cell;
@@ -97,6 +98,19 @@ impl Request<'_> {
     /// make this peer a leaseholder.
     fn is_for_connection(&self) -> bool {
         self.spec.categories.contains(&Category::Connection)
+    }
+
+    /// Whether a key of this read has a write intent, for which the next read barrier then waits (rule F12).
+    fn finds_intent(
+        &self,
+        Registered {
+            machine, keyspace, ..
+        }: &Registered,
+    ) -> bool {
+        machine.page().is_some_and(|page| {
+            let keys = self.spec.keys_of(&self.argv);
+            page.finds_intent(keyspace, machine.now_ns(), machine.applied(), &keys)
+        })
     }
 }
 
@@ -230,6 +244,9 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
         let shard = &shards[request.shard];
         let ticket = shard.machine.partial.begin_read();
         if (request.spec.write && !handle.may_write()) || shard.keyspace.is_faulted() {
+            break;
+        }
+        if mode != handle.mode && request.finds_intent(shard) {
             break;
         }
         let start = out.len();
@@ -417,17 +434,42 @@ fn measure_reads(call: &Call<'_, 2>) -> Outcome {
         let shard = &call.handle.shards()?[request.shard];
         // These reads will run even if the client reads no replies, so their replies must be small.
         let is_large = || value_bytes(shard, reader.database, request.spec, &request.argv) > VALUE_BYTES_MAX;
-        if request.spec.write || !fits || is_large() {
+        if request.spec.write || !fits {
             break;
         }
-        // Only the first read has asked for a permit, but the barrier should wait for the intents of all (rule F12).
-        if let Some(page) = shard.machine.page() {
-            let (keys, machine) = (request.spec.keys_of(&request.argv), &shard.machine);
-            page.finds_intent(&shard.keyspace, machine.now_ns(), machine.applied(), &keys);
+        // Only the first read has asked for a permit, but the barrier should wait for the intents of all.
+        request.finds_intent(shard);
+        if is_large() {
+            break;
         }
         reader.consume(&request);
     }
     js::undefined(call.env)
+}
+
+/// Stores the intents of the writes that wait in a connection (rule F12), and returns whether there were any. The arguments
+/// are a parsed request and further input, which may be empty.
+fn announce_writes(call: &Call<'_, 2>) -> Outcome {
+    let shards = call.handle.shards()?;
+    if shards.iter().all(|shard| shard.machine.page().is_none()) {
+        return js::boolean(call.env, false);
+    }
+    let announce =
+        |argv: Argv<'_>| match resolve(&argv, LOCAL).and_then(|spec| route(spec, &argv, shards.len())) {
+            Ok(Route::One(shard)) => announce_intents(&shards[shard], argv),
+            _ => false,
+        };
+    let mut parsed = Requests::default();
+    parsed.read(call.env, call.args[0], "argv")?;
+    let mut has_any = announce(parsed.all_args().iter().copied().collect());
+    // SAFETY: the type matches. The array is private to this thread, and the call runs no JavaScript.
+    let mut rest =
+        unsafe { elements::<u8>(call.env, call.args[1], TypedarrayType::uint8_array) }.unwrap_or_default();
+    while let Ok(Progress::Done(argv, length)) = parse_request(rest) {
+        has_any |= announce(argv);
+        rest = &rest[length..];
+    }
+    js::boolean(call.env, has_any)
 }
 
 /// Records requests that the log has run. The last arguments are their number, their time and their errors.
@@ -460,6 +502,7 @@ pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result
     add_function(env, object, c"observeForScript", observe_for_script, handle)?;
     add_function(env, object, c"runPipeline", run_pipeline, handle)?;
     add_function(env, object, c"asksForLease", asks_for_lease, handle)?;
+    add_function(env, object, c"announceWrites", announce_writes, handle)?;
     add_function(env, object, c"measureReads", measure_reads, handle)?;
     add_function(env, object, c"encodePipeline", encode_pipeline, handle)?;
     add_function(env, object, c"recordPipeline", record_pipeline, handle)

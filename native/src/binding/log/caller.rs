@@ -106,7 +106,11 @@ impl LogCaller {
     pub fn awaits_intent(&self, shard: u32) -> bool {
         self.registered(shard).is_some_and(|shard| {
             let (page, machine) = (shard.machine.page(), &shard.machine);
-            page.is_some_and(|page| page.awaited_intent(machine.now_ns(), machine.applied()).is_some())
+            page.is_some_and(|page| {
+                !page
+                    .awaited_intents(machine.now_ns(), machine.applied())
+                    .is_empty()
+            })
         })
     }
 

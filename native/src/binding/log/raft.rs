@@ -328,7 +328,7 @@ impl ShardLog {
             Supply::Snapshot,
             Supply::Applied,
         ];
-        self.for_follower(id, |progress, _| progress.supply = supplies[supply as usize])
+        self.for_follower(id, |progress, _| progress.set_supply(supplies[supply as usize]))
     }
 
     #[napi(catch_unwind)]

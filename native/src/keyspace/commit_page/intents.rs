@@ -8,29 +8,23 @@
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 
-const SLOT_BITS: u32 = 12;
-const SLOTS: usize = 1 << SLOT_BITS;
+const SLOTS: usize = 4096;
 /// An intent lapses after this long, because its write may be lost, or its process or the disk may be stalled.
-const LIFE_US: u64 = 100_000;
+pub const INTENT_LIFE_NS: u64 = 100_000_000;
 /// Replaces the hash in a slot that several keys are using.
 const ANY_KEY: u64 = 0;
 
-/// An intent that a read has found: its time and its slot. A later intent is a greater number.
+/// An intent that a read has found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Intent(pub(super) u64);
+pub struct Intent {
+    pub(super) slot: usize,
+    sent_ns: u64,
+}
 
 impl Intent {
-    fn slot(self) -> usize {
-        self.0 as usize % SLOTS
-    }
-
-    fn sent_us(self) -> u64 {
-        self.0 >> SLOT_BITS
-    }
-
     /// When reads stop waiting for this intent, on the machine's lease clock.
     pub(super) fn lapses_at_ns(self) -> u64 {
-        (self.sent_us() + LIFE_US) * 1000
+        self.sent_ns.saturating_add(INTENT_LIFE_NS)
     }
 }
 
@@ -40,9 +34,9 @@ struct Slot {
     /// The hash of the key, so that a read of another key in this slot need not wait for a disk.
     hash: AtomicU64,
     /// The time of the newest intent.
-    sent_us: AtomicU64,
-    /// `sent_us` as of the last append. The intent is *pending* while its time is later.
-    appended_us: AtomicU64,
+    sent_ns: AtomicU64,
+    /// `sent_ns` as of the last append. The intent is *pending* while its time is later.
+    appended_ns: AtomicU64,
     /// The entry of that append.
     index: AtomicU64,
 }
@@ -58,30 +52,30 @@ impl Intents {
         let slot = &self.0[hash as usize % SLOTS];
         let is_shared = slot.hash.load(Relaxed) != hash && self.in_slot(hash, now_ns, applied).is_some();
         slot.hash.store(if is_shared { ANY_KEY } else { hash }, Relaxed);
-        let sent_us = (now_ns / 1000).max(slot.appended_us.load(Relaxed) + 1);
-        slot.sent_us.fetch_max(sent_us, Release);
+        let sent_ns = now_ns.max(slot.appended_ns.load(Relaxed).saturating_add(1));
+        slot.sent_ns.fetch_max(sent_ns, Release);
     }
 
     /// Records that the voter has appended a write to the key with `hash` at `index`.
     pub fn appended(&self, hash: u64, index: u64) {
         let slot = &self.0[hash as usize % SLOTS];
         slot.index.store(index, Relaxed);
-        slot.appended_us.store(slot.sent_us.load(Acquire), Release);
+        slot.appended_ns.store(slot.sent_ns.load(Acquire), Release);
     }
 
     /// Returns the intent for which a read of the key with `hash` should wait.
     #[inline]
     pub fn find(&self, hash: u64, now_ns: u64, applied: u64) -> Option<Intent> {
         let intent = self.in_slot(hash, now_ns, applied)?;
-        let found = self.0[intent.slot()].hash.load(Relaxed);
+        let found = self.0[intent.slot].hash.load(Relaxed);
         (found == hash || found == ANY_KEY).then_some(intent)
     }
 
     #[inline]
     fn in_slot(&self, hash: u64, now_ns: u64, applied: u64) -> Option<Intent> {
         let slot = hash as usize % SLOTS;
-        let sent_us = self.0[slot].sent_us.load(Acquire);
-        let intent = Intent(sent_us << SLOT_BITS | slot as u64);
+        let sent_ns = self.0[slot].sent_ns.load(Acquire);
+        let intent = Intent { slot, sent_ns };
         self.is_outstanding(intent, now_ns, applied).then_some(intent)
     }
 
@@ -94,7 +88,7 @@ impl Intents {
     /// Returns the entry with the intent's write, or a later one. `None` while the intent is pending.
     #[inline]
     pub fn index_of(&self, intent: Intent) -> Option<u64> {
-        let slot = &self.0[intent.slot()];
-        (slot.appended_us.load(Acquire) >= intent.sent_us()).then(|| slot.index.load(Relaxed))
+        let slot = &self.0[intent.slot];
+        (slot.appended_ns.load(Acquire) >= intent.sent_ns).then(|| slot.index.load(Relaxed))
     }
 }

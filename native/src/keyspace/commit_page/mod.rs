@@ -13,6 +13,6 @@ mod page;
 mod view;
 
 use super::{DirtyKeys, Keyspace};
-pub use intents::{Intent, Intents};
+pub use intents::{INTENT_LIFE_NS, Intent, Intents};
 pub use page::CommitPage;
 pub use view::{PageMemory, PageView};

@@ -2,15 +2,16 @@
 
 use super::{CommitPage, DirtyKeys, Intent, Intents, Keyspace};
 use crate::platform::SharedMemory;
+use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
 use twox_hash::XxHash3_64;
 
 /// Must change with the layout of the page, and with the meaning of any field. Releases that differ in it keep their
 /// read leases.
 const LAYOUT_VERSION: u64 = 1;
+/// Above this many, the oldest intent that reads have found is dropped.
+const FOUND_MAX: usize = 64;
 
 /// Has only atomics, so any bytes that another process stores are valid.
 #[derive(Debug)]
@@ -78,8 +79,8 @@ pub struct PageView {
     name: u64,
     is_voter: bool,
     clock_offset_ns: i64,
-    /// The newest [`Intent`] that a read of this process has found, or 0. The next read barrier waits for it.
-    found: AtomicU64,
+    /// The intents that the reads of this process have found. Reads share barriers, so the next barrier waits for all.
+    found: Mutex<Vec<Intent>>,
 }
 
 impl PageView {
@@ -89,7 +90,7 @@ impl PageView {
             memory,
             name: XxHash3_64::oneshot_with_seed(LAYOUT_VERSION, name.as_bytes()),
             is_voter,
-            found: AtomicU64::new(0),
+            found: Mutex::default(),
         })
     }
 
@@ -186,25 +187,34 @@ impl PageView {
     pub fn finds_intent(&self, keyspace: &Keyspace, now_ns: u64, applied: u64, keys: &[&[u8]]) -> bool {
         let now_ns = self.machine_ns(now_ns);
         let find = |key: &&[u8]| self.intents().find(keyspace.hash_of(key), now_ns, applied);
-        let newest = keys.iter().filter_map(find).map(|intent| intent.0).max();
-        newest
-            .map(|intent| self.found.fetch_max(intent, Relaxed))
-            .is_some()
+        keys.iter()
+            .filter_map(find)
+            .map(|intent| self.note(intent))
+            .count()
+            > 0
     }
 
-    /// Returns the intent for which a read barrier has to wait.
-    pub fn awaited_intent(&self, now_ns: u64, applied: u64) -> Option<Intent> {
-        let intent = Intent(self.found.load(Relaxed));
-        let is_outstanding = self
-            .intents()
-            .is_outstanding(intent, self.machine_ns(now_ns), applied);
-        is_outstanding.then_some(intent)
+    #[cold]
+    fn note(&self, intent: Intent) {
+        let mut found = self.found.lock();
+        found.retain(|other| other.slot != intent.slot);
+        if found.len() == FOUND_MAX {
+            found.remove(0);
+        }
+        found.push(intent);
     }
 
-    /// Called when a barrier has waited for `intent`. On a hot key, its slot soon has a later index, for which the next
+    /// Returns the intents for which a read barrier has to wait.
+    pub fn awaited_intents(&self, now_ns: u64, applied: u64) -> Vec<Intent> {
+        let (mut found, now_ns) = (self.found.lock(), self.machine_ns(now_ns));
+        found.retain(|intent| self.intents().is_outstanding(*intent, now_ns, applied));
+        found.clone()
+    }
+
+    /// Called when a barrier has waited for `intents`. The slot of a hot key soon has a later index, for which the next
     /// barriers should not wait.
-    pub fn forget_intent(&self, intent: Intent) {
-        let _ = self.found.compare_exchange(intent.0, 0, Relaxed, Relaxed);
+    pub fn forget_intents(&self, intents: &[Intent]) {
+        self.found.lock().retain(|intent| !intents.contains(intent));
     }
 
     /// See [`Intents::index_of`].

@@ -155,6 +155,13 @@ impl Progress {
         self.inflights.len() < limits.inflight_messages && self.inflight_bytes < limits.inflight_bytes
     }
 
+    /// Sets what the follower may receive. After quiet messages, `matched` is out of date, and would keep a follower
+    /// from getting the read lease for which it has left [`Supply::Applied`].
+    pub fn set_supply(&mut self, supply: Supply) {
+        self.is_overdue |= self.feeds_applied() && supply == Supply::Entries && !self.inflights.is_empty();
+        self.supply = supply;
+    }
+
     /// Whether entries wait until the leader has applied them. A probe does not, and always asks for a reply.
     pub(super) fn feeds_applied(&self) -> bool {
         self.supply == Supply::Applied && self.state == State::Replicate

@@ -6,7 +6,7 @@
 
 use super::Mailbox;
 use super::mailbox::Replies;
-use crate::keyspace::{Intent, PageView};
+use crate::keyspace::{INTENT_LIFE_NS, Intent, PageView};
 use crate::log::{Entries, Index, Ms, NEVER};
 use crate::state_machine::{Outcome, OutcomeKind};
 use std::collections::VecDeque;
@@ -32,33 +32,37 @@ pub struct ReadWait {
     pub at: Ms,
 }
 
-/// The wait for a write that some process of the directory has sent (rule F12).
+/// The wait for writes that some process of the directory has sent (rule F12).
 #[derive(Debug)]
 struct IntentWait {
     page: Arc<PageView>,
-    intent: Intent,
-    /// The write's entry, once it is appended. It is looked up only once, because on a hot key the page always has a
-    /// later one.
+    intents: Vec<Intent>,
+    /// The last entry with one of these writes, once all are appended. It is looked up only once, because the slot of a
+    /// hot key always has a later one.
     index: Option<Index>,
     lapses_at: Ms,
 }
 
 impl IntentWait {
     fn new(page: Arc<PageView>, now: Ms, applied: Index) -> Option<IntentWait> {
-        let intent = page.awaited_intent((now * NS_PER_MS) as u64, applied)?;
+        let now_ns = (now * NS_PER_MS) as u64;
+        let intents = page.awaited_intents(now_ns, applied);
+        let lapses_at_ns = intents.iter().map(|intent| page.lapses_at_ns(*intent)).max()?;
         Some(IntentWait {
-            lapses_at: page.lapses_at_ns(intent) as f64 / NS_PER_MS,
+            // The time is from another process, whose clock may have been tampered with.
+            lapses_at: lapses_at_ns.min(now_ns + INTENT_LIFE_NS) as f64 / NS_PER_MS,
             index: None,
             page,
-            intent,
+            intents,
         })
     }
 
     fn is_over(&mut self, now: Ms, applied: Index) -> bool {
-        self.index = self.index.or_else(|| self.page.index_of(self.intent));
+        let later = |last: Index, intent: &Intent| Some(last.max(self.page.index_of(*intent)?));
+        self.index = self.index.or_else(|| self.intents.iter().try_fold(0, later));
         let is_over = self.index.is_some_and(|index| index <= applied) || self.lapses_at <= now;
         if is_over {
-            self.page.forget_intent(self.intent);
+            self.page.forget_intents(&self.intents);
         }
         is_over
     }
