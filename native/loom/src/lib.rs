@@ -1,7 +1,11 @@
 //! The protocols between threads in `native/src`, checked in all interleavings that the memory model allows.
 
 #[cfg(test)]
+mod commit_page;
+#[cfg(test)]
 mod disk_thread;
+#[cfg(test)]
+mod keyspace;
 #[cfg(test)]
 mod sync;
 
@@ -16,6 +20,21 @@ mod queue;
 #[cfg(test)]
 #[path = "../../src/log/log_queue.rs"]
 mod log_queue;
+
+#[cfg(test)]
+#[path = "../../src/keyspace/dirty_keys.rs"]
+mod dirty_keys;
+
+#[cfg(test)]
+#[path = "../../src/keyspace/commit_page/page.rs"]
+mod page;
+
+// The two files above import these from their parent module.
+#[cfg(test)]
+use {
+    dirty_keys::DirtyKeys,
+    keyspace::{Keyspace, WallOffset},
+};
 
 #[cfg(test)]
 mod tests {

@@ -1,8 +1,13 @@
 //! Replaces `native/src/sync.rs` by the types of loom, with the interface of `parking_lot`.
 
-pub(crate) use loom::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+pub(crate) use loom::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
+
+/// Two slots are enough to keep a key apart from its prefix, and from another key.
+pub(crate) const fn table_slots(_wanted: usize) -> usize {
+    2
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Mutex<T>(loom::sync::Mutex<T>);
