@@ -228,3 +228,220 @@ fn boottime_in(offsets: &str) -> Option<i64> {
         whole_ns.checked_add(nanoseconds.parse().ok()?)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::net::Shutdown;
+    use std::os::unix::fs::MetadataExt;
+    use std::os::unix::net::{UnixListener, UnixStream};
+    use std::sync::atomic::AtomicU64;
+    use std::sync::atomic::Ordering::Relaxed;
+
+    const SIZE: usize = 8192;
+    const LAST_WORD: usize = SIZE / 8 - 1;
+
+    fn connection() -> (UnixStream, MemoryReceiver) {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("socket");
+        let listener = UnixListener::bind(&path).unwrap();
+        let receiver = MemoryReceiver::connect(path.to_str().unwrap()).unwrap();
+        (listener.accept().unwrap().0, receiver)
+    }
+
+    fn pass(text: &str, memories: &[&SharedMemory]) -> io::Result<(String, Vec<SharedMemory>)> {
+        let (sender, receiver) = connection();
+        send_memories(sender.as_raw_fd(), text, memories).unwrap();
+        Ok(receiver.receive(SIZE)?.expect("the message has arrived"))
+    }
+
+    fn words(memory: &SharedMemory) -> &[AtomicU64] {
+        // SAFETY: the mapping is aligned, has this size, and lives as long as `memory`.
+        unsafe { std::slice::from_raw_parts(memory.start().cast().as_ptr(), memory.size() / 8) }
+    }
+
+    /// Returns memory that sends a memfd with only these `seals`.
+    fn sealed_with(seals: i32) -> SharedMemory {
+        let flags = libc::MFD_CLOEXEC | libc::MFD_ALLOW_SEALING;
+        // SAFETY: the name is a C string, and the descriptor is new.
+        let file = unsafe {
+            let created = libc::syscall(libc::SYS_memfd_create, c"test".as_ptr(), flags);
+            File::from_raw_fd(checked(created, "memfd_create").unwrap() as i32)
+        };
+        file.set_len(SIZE as u64).unwrap();
+        // SAFETY: this call takes only numbers.
+        let result = unsafe { libc::fcntl(file.as_raw_fd(), libc::F_ADD_SEALS, seals) };
+        assert_eq!(result, 0);
+        let mut memory = SharedMemory::create(SIZE).unwrap();
+        memory.file = Some(file);
+        memory
+    }
+
+    /// The device and inode of a memfd. Other tests open files meanwhile, so a total for the process would vary.
+    #[derive(Clone, Copy, PartialEq)]
+    struct Identity(u64, u64);
+
+    impl Identity {
+        fn of(memory: &SharedMemory) -> Identity {
+            let metadata = memory.file.as_ref().unwrap().metadata().unwrap();
+            Identity(metadata.dev(), metadata.ino())
+        }
+
+        fn descriptors(self) -> usize {
+            let links = std::fs::read_dir("/proc/self/fd").unwrap();
+            let files = links.filter_map(|link| std::fs::metadata(link.ok()?.path()).ok());
+            files
+                .filter(|file| Identity(file.dev(), file.ino()) == self)
+                .count()
+        }
+
+        fn is_mapped(self) -> bool {
+            let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
+            let inode = self.1.to_string();
+            let mut memfds = maps.lines().filter(|line| line.contains("/memfd:holdfast"));
+            memfds.any(|line| line.split_whitespace().nth(4) == Some(&inode))
+        }
+    }
+
+    #[test]
+    fn two_mappings_see_each_others_stores() {
+        let created = SharedMemory::create(SIZE).unwrap();
+        let (text, received) = pass("größe", &[&created]).unwrap();
+        assert_eq!((text.as_str(), received.len()), ("größe", 1));
+        assert_ne!(created.start(), received[0].start());
+        assert!(words(&received[0]).iter().all(|word| word.load(Relaxed) == 0));
+        words(&created)[0].store(1, Relaxed);
+        words(&received[0])[LAST_WORD].store(2, Relaxed);
+        assert_eq!(words(&created)[LAST_WORD].load(Relaxed), 2);
+        drop(created);
+        assert_eq!(words(&received[0])[0].load(Relaxed), 1);
+    }
+
+    #[test]
+    fn nobody_can_resize_the_memory() {
+        let memory = SharedMemory::create(SIZE).unwrap();
+        for size in [0, 2 * SIZE as u64] {
+            let error = memory.file.as_ref().unwrap().set_len(size).unwrap_err();
+            assert_eq!(error.kind(), ErrorKind::PermissionDenied);
+        }
+    }
+
+    #[test]
+    fn a_receiver_gets_nothing_then_the_message_then_the_end() {
+        let (sender, receiver) = connection();
+        assert!(receiver.receive(SIZE).unwrap().is_none());
+        send_memories(sender.as_raw_fd(), "text", &[]).unwrap();
+        // Not `drop`, because a child process that another test is starting can hold a copy of the socket.
+        sender.shutdown(Shutdown::Both).unwrap();
+        assert_eq!(receiver.receive(SIZE).unwrap().unwrap().0, "text");
+        let error = receiver.receive(SIZE).unwrap_err();
+        assert_eq!(error.to_string(), "the connection was closed");
+    }
+
+    #[test]
+    fn sending_on_a_closed_connection_fails() {
+        let (sender, receiver) = connection();
+        UnixStream::from(receiver.0).shutdown(Shutdown::Both).unwrap();
+        let error = send_memories(sender.as_raw_fd(), "text", &[]).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::BrokenPipe);
+    }
+
+    #[test]
+    fn connecting_to_a_missing_or_too_long_path_fails() {
+        let kind_of = |path: &str| MemoryReceiver::connect(path).unwrap_err().kind();
+        assert_eq!(kind_of(&format!("/{}", "x".repeat(106))), ErrorKind::NotFound);
+        assert_eq!(
+            kind_of(&format!("/{}", "x".repeat(107))),
+            ErrorKind::InvalidFilename
+        );
+    }
+
+    #[test]
+    fn up_to_64_memories_arrive_in_order() {
+        let created = Vec::from_iter((0..=DESCRIPTORS_MAX as u64).map(|number| {
+            let memory = SharedMemory::create(SIZE).unwrap();
+            words(&memory)[0].store(number, Relaxed);
+            memory
+        }));
+        for (sent, expected) in [(0, 0), (1, 1), (2, 2), (63, 63), (64, 64), (65, 64)] {
+            let (_, received) = pass("text", &Vec::from_iter(&created[..sent])).unwrap();
+            let numbers = received.iter().map(|memory| words(memory)[0].load(Relaxed));
+            assert!(numbers.eq(0..expected), "{sent} memories");
+        }
+    }
+
+    #[test]
+    fn a_long_text_is_truncated_even_within_a_character() {
+        let start = "x".repeat(TEXT_BYTES_MAX - 1);
+        let (text, _) = pass(&format!("{start}ö and more"), &[]).unwrap();
+        assert_eq!(text, format!("{start}\u{fffd}"));
+    }
+
+    #[test]
+    fn memory_of_another_size_or_without_a_seal_is_refused_and_leaks_nothing() {
+        assert!(pass("text", &[&sealed_with(SEALS)]).is_ok());
+        let good = SharedMemory::create(SIZE).unwrap();
+        for bad in [
+            SharedMemory::create(SIZE - 1).unwrap(),
+            SharedMemory::create(SIZE + 1).unwrap(),
+            sealed_with(0),
+            sealed_with(SEALS & !libc::F_SEAL_SHRINK),
+            sealed_with(SEALS & !libc::F_SEAL_GROW),
+            sealed_with(SEALS & !libc::F_SEAL_SEAL),
+        ] {
+            let error = pass("text", &[&good, &bad, &good]).unwrap_err();
+            assert_eq!(error.to_string(), "it has the layout of another release");
+            assert_eq!(Identity::of(&bad).descriptors(), 1);
+        }
+        let identity = Identity::of(&good);
+        drop(good);
+        assert_eq!((identity.descriptors(), identity.is_mapped()), (0, false));
+    }
+
+    #[test]
+    fn only_the_creator_keeps_a_descriptor_and_the_last_drop_unmaps() {
+        let created = SharedMemory::create(SIZE).unwrap();
+        let identity = Identity::of(&created);
+        let received = pass("text", &[&created, &created]).unwrap();
+        assert_eq!(identity.descriptors(), 1);
+        drop(created);
+        assert_eq!((identity.descriptors(), identity.is_mapped()), (0, true));
+        drop(received);
+        assert!(!identity.is_mapped());
+    }
+
+    #[test]
+    fn the_boottime_offset_is_parsed() {
+        for (offsets, expected) in [
+            ("monotonic   5   6\nboottime    0   0\n", Some(0)),
+            ("monotonic 5 6\nboottime 2 3\n", Some(2_000_000_003)),
+            ("1 5 6\n7 2 3\n", Some(2_000_000_003)),
+            // The nanoseconds of a negative offset count forwards, as in any `timespec`.
+            ("boottime -2 500000000", Some(-1_500_000_000)),
+            ("boottime 9223372036 854775807", Some(i64::MAX)),
+            ("boottime 9223372036 854775808", None),
+            ("boottime -9223372037 0", None),
+            ("monotonic 5 6", None),
+            ("boottime 2", None),
+            ("boottime 2 3 4", None),
+            ("boottime two 3", None),
+            ("", None),
+        ] {
+            assert_eq!(boottime_in(offsets), expected, "{offsets}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn no_offsets_cause_a_panic(offsets in r"((boottime|7|\PC{0,3})( -?[0-9]{1,20}| \PC{0,3}){0,3}\n){0,3}") {
+            boottime_in(&offsets);
+        }
+
+        #[test]
+        fn each_valid_offset_is_parsed_exactly(ns in -9_000_000_000_000_000_000..=i64::MAX) {
+            let line = format!("boottime {} {}", ns.div_euclid(1_000_000_000), ns.rem_euclid(1_000_000_000));
+            prop_assert_eq!(boottime_in(&line), Some(ns));
+        }
+    }
+}
