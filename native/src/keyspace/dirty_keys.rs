@@ -60,7 +60,7 @@ impl DirtyKeys {
     /// Higher indexes are lowered, because another leader has replaced their entries. In an idle shard, the log would
     /// never reach them again, and their keys would stay marked.
     pub fn restart(&self, index: u64) {
-        // First, because it covers the indexes that are lowered. `DirtyKeys::allow` loads it last for the same reason.
+        // First, because it covers the expiries that the reset of `newest_ms` forgets. `DirtyKeys::allow` loads it last.
         self.all.store(index, Release);
         self.newest.store(index, Release);
         self.newest_ms.store(i64::MIN, Release);

@@ -172,12 +172,12 @@ impl Keyspace {
 
     /// Sets the difference between the wall clock and the log's clock.
     pub fn set_wall_offset(&self, offset: WallOffset) {
-        self.clock.wall_offset_ms.store(offset.0, Ordering::Relaxed);
+        self.clock.wall_offset_ms.store(offset.0, Ordering::Release);
     }
 
     /// The difference between the wall clock and the clock of this keyspace.
     pub fn wall_offset(&self) -> WallOffset {
-        WallOffset(self.clock.wall_offset_ms.load(Ordering::Relaxed))
+        WallOffset(self.clock.wall_offset_ms.load(Ordering::Acquire))
     }
 
     /// Whether this keyspace executes the entries of a log.

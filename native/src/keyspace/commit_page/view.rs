@@ -227,3 +227,79 @@ impl PageView {
         intent.lapses_at_ns().saturating_add_signed(self.clock_offset_ns)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::INTENT_LIFE_NS;
+    use super::*;
+    use crate::keyspace::KeyHasher;
+
+    const NOW_NS: u64 = 1_000_000_000;
+
+    /// A voter's and a standby's view of one page, opened at the commit index 5.
+    fn views() -> (PageView, PageView, Keyspace) {
+        let voter = PageView::open(PageMemory::on_heap(), "name", 5).unwrap();
+        let memory = voter.offered().unwrap().clone();
+        let keyspace = Keyspace::with_log_clock(0);
+        keyspace.set_hasher(KeyHasher::shared(b"secret"));
+        (
+            voter,
+            PageView::attach(memory, "name").unwrap().unwrap(),
+            keyspace,
+        )
+    }
+
+    #[test]
+    fn only_the_voter_renews_and_closes_a_page() {
+        let (voter, standby, keyspace) = views();
+        let allows = |now_ns, applied| standby.allows(&keyspace, now_ns, applied, Some(&[b"a"]));
+        standby.renew(NOW_NS);
+        assert!(!allows(0, 5));
+        voter.renew(NOW_NS);
+        standby.close();
+        assert!(allows(NOW_NS - 1, 5) && !allows(NOW_NS, 5) && !allows(0, 4));
+        let attach = |name| PageView::attach(voter.offered().unwrap().clone(), name).unwrap();
+        assert!(attach("name").is_some() && attach("other").is_none());
+        voter.close();
+        assert!(!allows(0, 5) && !standby.is_open() && attach("name").is_none());
+    }
+
+    #[test]
+    fn an_intent_lasts_until_its_entry_is_applied_or_it_lapses() {
+        let (voter, standby, keyspace) = views();
+        let finds = |key: &[u8], now_ns, applied| voter.finds_intent(&keyspace, now_ns, applied, &[key]);
+        standby.add_intent(keyspace.hash_of(b"a"), NOW_NS, 5);
+        assert!(finds(b"a", NOW_NS, 100) && !finds(b"b", NOW_NS, 5));
+        assert!(!finds(b"a", NOW_NS + INTENT_LIFE_NS, 5));
+        voter.appended(keyspace.hash_of(b"a"), 7);
+        assert!(finds(b"a", NOW_NS, 6) && !finds(b"a", NOW_NS, 7));
+    }
+
+    #[test]
+    fn a_barrier_waits_for_an_older_intent_that_is_appended_later() {
+        let (voter, standby, keyspace) = views();
+        standby.add_intent(keyspace.hash_of(b"a"), NOW_NS, 5);
+        voter.add_intent(keyspace.hash_of(b"b"), NOW_NS + 1, 5);
+        assert!(standby.awaited_intents(NOW_NS + 1, 5).is_empty());
+        assert!(standby.finds_intent(&keyspace, NOW_NS + 1, 5, &[b"a", b"b"]));
+        voter.appended(keyspace.hash_of(b"b"), 6);
+        let [awaited] = standby.awaited_intents(NOW_NS + 1, 6)[..] else {
+            panic!("one intent is outstanding");
+        };
+        assert_eq!(standby.index_of(awaited), None);
+    }
+
+    #[test]
+    fn keys_in_one_slot_wait_for_each_other_only_while_both_have_intents() {
+        let (view, _, _) = views();
+        let (first, second, third) = (1 | 1 << 32, 1 | 2 << 32, 1 | 3 << 32);
+        let finds = |hash| view.intents().find(hash, NOW_NS, 5).is_some();
+        view.add_intent(first, NOW_NS, 5);
+        assert!(finds(first) && !finds(second));
+        view.add_intent(second, NOW_NS, 5);
+        assert!(finds(first) && finds(second));
+        view.appended(second, 5);
+        view.add_intent(third, NOW_NS, 5);
+        assert!(finds(third) && !finds(first));
+    }
+}
