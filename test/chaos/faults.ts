@@ -16,6 +16,8 @@ export interface Target {
   readonly rolling: boolean;
   /** Whether no fault justifies an election. */
   readonly harmless: boolean;
+  /** Whether the processes are workers on one machine, which share a directory. */
+  readonly workers: boolean;
   /** Ends with the last replacement that has begun. */
   replaced: Promise<void>;
   /** Starts the processes of a machine and its callers again. */
@@ -162,13 +164,29 @@ const HARMLESS: Readonly<Record<string, Kind>> = {
   'wrong clock': { fault: wrongClock, weight: 1, machine: true },
 };
 
+/** All workers have the disk and the clock of the first machine. */
+const onSharedMachine =
+  (fault: Fault): Fault =>
+  (target, name, ms) =>
+    fault(target, target.names[0] ?? name, ms);
+
+/** The faults of workers. They hit the active process and the standbys alike. */
+const OF_WORKERS: Readonly<Record<string, Kind>> = {
+  kill: { fault: kill, weight: 6 },
+  close: { fault: close, weight: 4 },
+  pause: { fault: pause, weight: 4 },
+  'long pause': { fault: long(pause), weight: 3 },
+  'slow disk': { fault: onSharedMachine(long(slowDisk)), weight: 2, machine: true },
+  'wrong clock': { fault: onSharedMachine(wrongClock), weight: 1, machine: true },
+};
+
 /** Picks a fault that is possible for `target`. Returns its name and the fault. */
 export function pickFault(
-  { system, isHoldfast, rolling, harmless, machines }: Target,
+  { system, isHoldfast, rolling, harmless, workers, machines }: Target,
   random: SeededRandom,
 ): [string, Fault] {
   if (rolling) return ['replace', replace];
-  const possible = Object.entries(harmless ? HARMLESS : KINDS).filter(
+  const possible = Object.entries(harmless ? HARMLESS : workers ? OF_WORKERS : KINDS).filter(
     ([, kind]) =>
       (system.durable || !kind.durable) &&
       (machines !== undefined || !kind.machine) &&

@@ -1,6 +1,8 @@
-/** The peers of holdfast as the system under test. The callers run in the processes of the peers. */
+/** The peers or workers of holdfast as the system under test. The callers run in their processes. */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ReadCounts } from '../../src/native/addon-read-lease.js';
+import { freePort } from '../support/ports.js';
 import { type PeerProcess, ProcessCluster } from '../support/processes.js';
 import type { Machines } from './machines.js';
 import { COPIES, OWN_OPTIONS, Placement } from './placement.js';
@@ -29,6 +31,8 @@ interface Shape {
   readonly durable: boolean;
   /** Whether each shard is only on some of the peers. */
   readonly isPartialMode: boolean;
+  /** Whether the processes share one directory, and have no peers. */
+  readonly workers: boolean;
 }
 
 /** A running cluster. */
@@ -37,20 +41,23 @@ export class Holdfast implements System {
   readonly durable: boolean;
   readonly placement: Placement | undefined;
   readonly #shards: number;
+  readonly #hasCommitPages: boolean;
   readonly #cluster: ProcessCluster;
   readonly #machines: Machines | undefined;
-  /** The last count of each process. They are polled, because a killed process takes its count with it. */
-  readonly #leaseReads = new Map<PeerProcess, number>();
+  /** The last counts of each process, by shard. They are polled, because a killed process takes its counts with it. */
+  readonly #reads = new Map<PeerProcess, ReadCounts[]>();
   /** A process that is starting or has ended cannot reply, and keeps its last count. */
-  readonly #poll = setInterval(() => this.#countLeaseReads().catch(() => {}), POLL_MS);
+  readonly #poll = setInterval(() => this.#countReads().catch(() => {}), POLL_MS);
 
   private constructor(shape: Shape, cluster: ProcessCluster, machines: Machines | undefined) {
-    const { names, shards, durable, isPartialMode } = shape;
+    const { names, shards, durable, isPartialMode, workers } = shape;
     const copies = isPartialMode ? ` with ${COPIES} copies on ${names.length} peers` : '';
-    this.setup = `${shards === 1 ? '1 shard' : `${shards} shards`}${copies}, ${durable ? 'on disk' : 'in memory'}`;
+    const place = workers ? `${names.length} workers on one directory` : durable ? 'on disk' : 'in memory';
+    this.setup = `${shards === 1 ? '1 shard' : `${shards} shards`}${copies}, ${place}`;
     this.durable = durable;
     this.placement = isPartialMode ? new Placement(cluster) : undefined;
     this.#shards = shards;
+    this.#hasCommitPages = workers && process.platform === 'linux';
     this.#cluster = cluster;
     this.#machines = machines;
   }
@@ -58,7 +65,9 @@ export class Holdfast implements System {
   static async open(shape: Shape, machines: Machines | undefined): Promise<Holdfast> {
     const { isPartialMode, ...shared } = shape;
     const partialMode = isPartialMode && { copies: COPIES, own: OWN_OPTIONS };
-    const options = { ...shared, ...partialMode, snapshotLogBytes: SNAPSHOT_LOG_BYTES, resp: { port: 0 } };
+    // The RESP server moves with the directory lock, and its clients must find it again.
+    const resp = { port: shape.workers ? await freePort() : 0 };
+    const options = { ...shared, ...partialMode, snapshotLogBytes: SNAPSHOT_LOG_BYTES, resp };
     const cluster = await ProcessCluster.open({ ...options, secret: SECRET }, machines);
     try {
       await cluster.peer('a').ask('call', 'SET', LASTING, '', 'PX', String(LASTING_MS));
@@ -70,12 +79,20 @@ export class Holdfast implements System {
   }
 
   get leaseReads(): number {
-    return [...this.#leaseReads.values()].reduce((sum, count) => sum + count, 0);
+    return this.#sumOf('readLease');
   }
 
-  async #countLeaseReads(): Promise<void> {
+  get pageReads(): number | undefined {
+    return this.#hasCommitPages ? this.#sumOf('commitPage') : undefined;
+  }
+
+  #sumOf(kind: keyof ReadCounts): number {
+    return [...this.#reads.values()].flat().reduce((sum, counts) => sum + counts[kind], 0);
+  }
+
+  async #countReads(): Promise<void> {
     const peers = this.#cluster.names.map((name) => this.application(name));
-    await Promise.all(peers.map(async (peer) => this.#leaseReads.set(peer, await peer.ask('leaseReads'))));
+    await Promise.all(peers.map(async (peer) => this.#reads.set(peer, await peer.ask('readCounts'))));
   }
 
   application(name: string): PeerProcess {
@@ -143,7 +160,7 @@ export class Holdfast implements System {
   async inspect(): Promise<string[]> {
     const [a, b] = [this.application('a'), this.application('b')];
     const problems: string[] = [];
-    await this.#countLeaseReads();
+    await this.#countReads();
     await a.ask('call', 'SET', BRIEF, '', 'PX', '500');
     await sleep(1_000);
     if ((await b.ask('call', 'GET', BRIEF)) !== null) problems.push(`${BRIEF} outlives its time`);

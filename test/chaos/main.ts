@@ -27,6 +27,8 @@ import {
 } from './summary.js';
 
 const ROUND_SECONDS = 60;
+/** Unless an option selects the kind of all rounds, the last of this many has workers instead of peers. */
+const WORKERS_PERIOD = 3;
 /** After this time, all processes of an interrupted round have ended, and a further Ctrl-C ends the check. */
 const CLEANUP_MS = 5_000;
 const INTERRUPTED = 130;
@@ -62,6 +64,12 @@ const command = new Command('npm run torture --')
       '--moves',
       'five peers with three copies of each shard; members change during the faults',
     ).conflicts(['localReads', 'harmless', 'starved']),
+  )
+  .addOption(
+    new Option(
+      '--workers',
+      'four workers on one directory in every round (default: in every third)',
+    ).conflicts(['harmless', 'starved', 'moves', 'deployments', 'discovery', 'disasters']),
   )
   .addOption(
     new Option('--deployments <n>', 'no faults and no page: replace all members n times')
@@ -102,12 +110,13 @@ if (
     options.harmless ||
     options.starved ||
     options.moves ||
+    options.workers ||
     deployments ||
     discovery ||
     disasters)
 )
   command.error(
-    'error: --local-reads, --harmless, --starved, --moves, --deployments, --discovery and --disasters need --target holdfast',
+    'error: --local-reads, --harmless, --starved, --moves, --workers, --deployments, --discovery and --disasters need --target holdfast',
   );
 if (steps !== undefined && !discovery) command.error('error: --steps needs --discovery');
 if (discovery && !Machines.areSupported()) command.error(`--discovery cannot run. ${MACHINES_MISSING}`);
@@ -150,12 +159,13 @@ async function deploy(count: number, signal: AbortSignal): Promise<number> {
 }
 
 function printRound(round: Round, summary: Summary): void {
-  const { judgement, setup, problems, gaps, errors, elections, leaseReads } = summary;
+  const { judgement, setup, problems, gaps, errors, elections, leaseReads, pageReads } = summary;
   const { own, porcupine } = findingsOf(judgement);
   const lines = [
     setup,
     `${countsOf(round)}${elections === undefined ? '' : `, ${elections} elections`}`,
     leaseReads === undefined ? '' : `${formatNumber(leaseReads)} calls read on followers under a read lease`,
+    pageReads === undefined ? '' : `${formatNumber(pageReads)} calls read on standbys through a commit page`,
     `${formatNumber(summary.readsBehindSlowWrites)} reads overlapped a slow write to their key`,
     `errors of calls: ${errors}`,
     ...problems,
@@ -176,6 +186,13 @@ function saveRejected({ history }: Round, { judgement }: Summary): void {
   if (lines.length > 0) writeFileSync(join(report, REJECTED_FILE), lines.join(''));
 }
 
+/** Whether the round at this position has workers instead of peers. */
+function hasWorkers(at: number): boolean {
+  const { target, harmless, starved, moves, workers = false } = options;
+  if (target !== 'holdfast' || harmless || starved || moves) return false;
+  return workers || (at + 1) % WORKERS_PERIOD === 0;
+}
+
 /** Returns the exit status. */
 async function torture(signal: AbortSignal, hasMachines: boolean): Promise<number> {
   const { seconds, seed: first = randomInt(1_000_000) } = options;
@@ -189,7 +206,13 @@ async function torture(signal: AbortSignal, hasMachines: boolean): Promise<numbe
   // If this run crashes, the verdict of an earlier one must not remain.
   for (const file of [path, join(report, REJECTED_FILE)]) rmSync(file, { force: true });
   for (let at = 0; at < count && !signal.aborted; at++) {
-    const round = new Round({ ...options, seed: first + at, seconds: length, signal });
+    const round = new Round({
+      ...options,
+      seed: first + at,
+      seconds: length,
+      workers: hasWorkers(at),
+      signal,
+    });
     console.log(`Round ${at + 1} of ${count}: ${options.target}, seed ${first + at}, ${length} s`);
     const progress = showProgress(round);
     const summary = summarize(round, await round.run().finally(progress[Symbol.dispose]));

@@ -60,6 +60,7 @@ function introductionOf({ target, verdict, interrupted, hasMachines, rounds }: R
       'Reads that overlapped a slow write': total((round) => round.readsBehindSlowWrites),
       ...(target === 'holdfast' && {
         'Calls that read under a read lease': total((round) => round.leaseReads ?? 0),
+        'Calls that read through a commit page': total((round) => round.pageReads ?? 0),
       }),
       ...(rounds[0]?.moves !== undefined && { 'Completed moves': total((round) => round.moves ?? 0) }),
       'Keys, each checked separately': total((round) => round.judgement.keys),

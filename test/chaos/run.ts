@@ -10,7 +10,7 @@ import { Machines } from './machines.js';
 import { type Placement, pickChanges } from './placement.js';
 import { Sentinel } from './sentinel.js';
 import { starve } from './starvation.js';
-import { NAMES, PARTIAL_MODE_NAMES, PERIOD_MS, type System } from './system.js';
+import { NAMES, PARTIAL_MODE_NAMES, PERIOD_MS, type System, WORKER_NAMES } from './system.js';
 
 export const TARGETS = ['holdfast', 'sentinel'] as const;
 
@@ -36,6 +36,8 @@ export interface RoundOptions {
   readonly starved?: boolean;
   /** Spreads four shards over five peers, and changes the members during the faults, so that shards move. */
   readonly moves?: boolean;
+  /** Runs four workers on one directory instead of three peers. */
+  readonly workers?: boolean;
   /** Records reads of `store.local` as if they were linearizable, so the round should fail. */
   readonly localReads?: boolean;
   /** Causes these faults instead of random ones. */
@@ -74,6 +76,8 @@ export class Round {
   readonly replies = { write: 0, read: 0 };
   /** The reads that followers have served from memory. Without any, the round has not tested read leases. */
   leaseReads: number | undefined;
+  /** The reads that standbys have served through a commit page. Undefined unless workers run on Linux. */
+  pageReads: number | undefined;
   /** The copies that have moved to another member. A lower bound, and undefined without the option `moves`. */
   moves: number | undefined;
   /** New terms in all shards. With `harmless`, each one is needless. */
@@ -87,7 +91,7 @@ export class Round {
 
   constructor(options: RoundOptions) {
     this.options = options;
-    this.names = options.moves ? PARTIAL_MODE_NAMES : NAMES;
+    this.names = options.moves ? PARTIAL_MODE_NAMES : options.workers ? WORKER_NAMES : NAMES;
     this.moves = options.moves ? 0 : undefined;
     this.#random = new SeededRandom(options.seed);
   }
@@ -116,7 +120,7 @@ export class Round {
   }
 
   async #onMachines(): Promise<void> {
-    const { harmless = false, target = 'holdfast' } = this.options;
+    const { harmless = false, workers = false, target = 'holdfast' } = this.options;
     const ended = once(this.#end.signal, 'abort');
     await using machines = Machines.areSupported() ? await Machines.open(this.names) : undefined;
     await using system = await this.#open(machines);
@@ -129,28 +133,30 @@ export class Round {
     };
     const isHoldfast = target === 'holdfast';
     const replaced = Promise.resolve();
+    const { names } = this;
     try {
       await Promise.race([
-        this.#play({ system, names: this.names, machines, isHoldfast, harmless, rolling, restart, replaced }),
+        this.#play({ system, names, machines, isHoldfast, harmless, rolling, workers, restart, replaced }),
         ended,
       ]);
       this.#end.signal.throwIfAborted();
     } finally {
       this.leaseReads = system.leaseReads;
+      this.pageReads = system.pageReads;
       this.#end.abort();
     }
   }
 
   #open(machines: Machines | undefined): Promise<System> {
-    const { target, harmless, starved, moves = false } = this.options;
+    const { target, harmless, starved, moves = false, workers = false } = this.options;
     if (target === 'sentinel') {
       if (machines === undefined) throw new Error('Redis with Sentinel needs network namespaces');
       return Sentinel.open(machines, this.#end.signal);
     }
     // With several shards, transfers for balance would count as elections.
     const shards = harmless ? 1 : starved || moves ? 4 : this.#random.pick([1, 1, 3]);
-    const durable = moves || !this.#random.once(3);
-    return Holdfast.open({ names: this.names, shards, durable, isPartialMode: moves }, machines);
+    const durable = moves || workers || !this.#random.once(3);
+    return Holdfast.open({ names: this.names, shards, durable, isPartialMode: moves, workers }, machines);
   }
 
   async #play(target: Target): Promise<void> {
@@ -177,12 +183,13 @@ export class Round {
     );
     await this.history.finish((keys) => system.read(keys));
     this.problems.push(...((await system.inspect?.()) ?? []));
+    if (system.pageReads === 0) this.problems.push('no standby has read through a commit page');
     this.elections = (await system.terms()) - firstTerms;
     this.gaps.push(...this.#findGaps(ways.flat(), system));
   }
 
   /** A system that refuses all calls is linearizable, so each kind of call needs a reply. */
-  *#findGaps(ways: readonly string[], { leaseReads }: System): Generator<string> {
+  *#findGaps(ways: readonly string[], { leaseReads, pageReads }: System): Generator<string> {
     const served = this.history.calls.filter(isServed);
     for (const name of this.names) {
       if (!served.some(({ peer }) => peer === name)) yield `no call on machine ${name} had a reply`;
@@ -190,7 +197,8 @@ export class Round {
     for (const name of new Set(ways)) {
       if (!served.some(({ way }) => way === name)) yield `no call of "${name}" had a reply`;
     }
-    if (leaseReads === 0) yield 'no follower has read under a read lease';
+    if (leaseReads === 0 && pageReads === undefined) yield 'no follower has read under a read lease';
+    if (this.options.workers && this.elections === 0) yield 'no standby was promoted';
     if (this.history.readsBehindSlowWrites === 0) yield 'no read has overlapped a slow write';
   }
 

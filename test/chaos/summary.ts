@@ -43,6 +43,7 @@ export interface Summary
     | 'gaps'
     | 'replies'
     | 'leaseReads'
+    | 'pageReads'
     | 'elections'
     | 'healMs'
   > {
@@ -115,6 +116,7 @@ export function summarize(round: Round, judgement: Judgement): Summary {
     errors: errorsOf(round),
     replies,
     leaseReads,
+    pageReads: round.pageReads,
     readsBehindSlowWrites: history.readsBehindSlowWrites,
     elections,
     healMs,
@@ -153,12 +155,13 @@ export function findingsOf(judgement: Judgement): { own: string; porcupine: stri
 
 /** Returns the command that runs a round with the same seed and options. */
 export function commandOf({ options }: Summary): string {
-  const { seed, seconds, target, harmless, starved, moves, localReads } = options;
+  const { seed, seconds, target, harmless, starved, moves, workers, localReads } = options;
   const flags = [
     target === 'sentinel' && '--target sentinel',
     harmless && '--harmless',
     starved && '--starved',
     moves && '--moves',
+    workers && '--workers',
     localReads && '--local-reads',
   ];
   return [`npm run torture -- --seed ${seed} --seconds ${seconds}`, ...flags.filter(Boolean)].join(' ');

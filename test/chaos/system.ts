@@ -6,6 +6,8 @@ import type { Placement } from './placement.js';
 export const NAMES = ['a', 'b', 'c'];
 /** The machines of a round with moves. They are more than the copies of a shard. */
 export const PARTIAL_MODE_NAMES = [...NAMES, 'd', 'e'];
+/** The processes of a round with workers. All of them run on machine a, and open the same directory. */
+export const WORKER_NAMES = [...NAMES, 'd'];
 
 /** Peers on separate machines need a secret, and encrypted sockets have their own code for reads and writes. */
 export const SECRET = 'the secret of the torture test, which protects nothing';
@@ -41,6 +43,8 @@ export interface System extends AsyncDisposable {
   readonly durable: boolean;
   /** The reads that followers have served under a read lease, if the system has them. A lower bound. */
   readonly leaseReads?: number;
+  /** The reads that standbys have served through a commit page, if the system should have one. A lower bound. */
+  readonly pageReads?: number | undefined;
   /** Only with partial replication. */
   readonly placement?: Placement | undefined;
   /** The process of the callers on a machine. */

@@ -91,8 +91,7 @@ const answers = {
   },
   respPort: () => store.respAddress.port,
   status: () => store.status(),
-  leaseReads: async () =>
-    (await store.metrics()).cluster.shards.reduce((sum, { reads }) => sum + reads.readLease, 0),
+  readCounts: async () => (await store.metrics()).cluster.shards.map(({ reads }) => reads),
   digest: () => store.digest(),
   save: (path) => store.save(path),
   // Of the first shard, whose replica is the next keyspace of the process.

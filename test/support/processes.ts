@@ -152,6 +152,8 @@ export interface SharedOptions extends Omit<OpenOptions, 'name' | 'peers' | 'dir
   names?: readonly string[];
   /** Whether the peers discover each other in a list of addresses, and generate their member names. */
   discovery?: boolean;
+  /** Whether the processes are not peers, but workers that share the host and the directory of the first name. */
+  workers?: boolean;
   /** Further options of single peers, by name. */
   own?: Readonly<Record<string, OpenOptions>>;
 }
@@ -216,17 +218,23 @@ export class ProcessCluster implements AsyncDisposable {
 
   /** Directory of a peer. */
   dir(name: string): string {
-    return this.#hosts?.dir(name) ?? join(this.#dir.path, name);
+    const host = this.#hostOf(name);
+    return this.#hosts?.dir(host) ?? join(this.#dir.path, host);
+  }
+
+  #hostOf(name: string): string {
+    return this.#options.workers ? (this.names[0] ?? name) : name;
   }
 
   /** Starts a peer, again if it was killed. */
   async start(name: string, release = this.#options.release): Promise<void> {
-    const peer = new PeerProcess(this.#dir.path, this.#hosts?.prefix(name), release);
+    const peer = new PeerProcess(this.#dir.path, this.#hosts?.prefix(this.#hostOf(name)), release);
     this.#processes.set(name, peer);
-    const { durable = true, discovery, own, release: _, names: __, ...rest } = this.#options;
+    const { durable = true, discovery, workers, own, release: _, names: __, ...rest } = this.#options;
     const dir = durable ? { dir: this.dir(name) } : {};
     const options = { insecure: this.#hosts !== undefined, ...rest, ...own?.[name], ...dir };
-    if (discovery)
+    if (workers) await peer.ask('open', options);
+    else if (discovery)
       await peer.ask(
         'open',
         { ...options, listen: this.address(name) },

@@ -60,6 +60,13 @@ test.runIf(IS_LONG && Machines.areSupported())(
   },
 );
 
+test('workers on one directory stay linearizable', { timeout: (seconds + 90) * 1_000 }, async () => {
+  const round = new Round({ seed: 3, seconds, workers: true });
+  const { violations, illegal, undecided } = await round.run();
+  expect([...round.problems, ...violations.slice(0, 10), ...illegal, ...undecided]).toEqual([]);
+  expect(Math.min(round.replies.write, round.replies.read)).toBeGreaterThan(20);
+});
+
 test.runIf(IS_LONG)('a round without a fault does not pass', { timeout: 90_000 }, async () => {
   const round: Round = new Round({
     seed: 1,
