@@ -20,7 +20,8 @@ const addresses = () => Object.values(networkInterfaces()).flat();
 export const externalAddress = (): string | undefined =>
   addresses().find((one) => one?.family === 'IPv4' && !one.internal)?.address;
 
-const UNSHARE = 'unshare --user --map-root-user';
+/** The start of a command line that creates namespaces without privileges. */
+export const UNSHARE = 'unshare --user --map-root-user';
 
 /** A command prefix that applies `SystemCallFilter` as a systemd unit does. */
 export function underFilter(filter: string): string[] {

@@ -18,6 +18,7 @@ native?.keyspaceClose(firstId);
 
 let store;
 let openedFromMs;
+let redis;
 let hammer;
 let clients;
 let pushing;
@@ -88,6 +89,15 @@ const answers = {
   async callPatiently(...argv) {
     const { createRedis } = await import('holdfast/ioredis');
     return createRedis(store, { maxRetriesPerRequest: null }).call(...argv);
+  },
+  async throughIoredis(...argv) {
+    redis ??= (await import('holdfast/ioredis')).createRedis(store);
+    return redis.call(...argv);
+  },
+  // Like `begin`, after a call of `throughIoredis`. Answers in the next turn of the event loop.
+  async beginThroughIoredis(name, ...argv) {
+    waits.set(name, redis.call(...argv));
+    await new Promise(setImmediate);
   },
   respPort: () => store.respAddress.port,
   status: () => store.status(),

@@ -53,7 +53,7 @@ describe('the only process', () => {
 });
 
 describe('a second process', () => {
-  test('reads from its own memory under a read lease, through a private socket with a path of any length', async () => {
+  test('reads from its own memory, through a private socket with a path of any length', async () => {
     await using workers = new Workers({}, 'long'.repeat(40));
     const first = await workers.start();
     expect(readdirSync(workers.dir)).not.toContain('processes');
@@ -61,7 +61,8 @@ describe('a second process', () => {
     await first.ask('call', 'SET', 'k', 'v');
     await vi.waitFor(async () => {
       expect(await store.get('k')).toBe('v');
-      expect((await store.metrics()).cluster?.shards[0]?.reads.readLease).toBeGreaterThan(0);
+      const reads = (await store.metrics()).cluster?.shards[0]?.reads;
+      expect(has('Linux') ? reads?.commitPage : reads?.readLease).toBeGreaterThan(0);
     }, SOON);
     expect(store.local.get('k')).toBe('v');
     expect(statSync(join(workers.dir, 'processes')).mode & 0o777).toBe(0o700);

@@ -2,7 +2,7 @@
 import { chmodSync, chownSync, mkdirSync, readdirSync, readlinkSync, statSync, writeFileSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
-import type { OpenOptions } from 'holdfast';
+import type { OpenOptions, StoreStatus } from 'holdfast';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { has, underFilter } from '../../support/capabilities.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
@@ -50,7 +50,7 @@ describe.runIf(has('root', 'seccomp', 'time namespaces'))(
   { timeout: 120_000 },
   () => {
     test.each(variants([STRICTEST], [SERVICE, '~@privileged', '~@resources', '~@clock']))(
-      'workers write, save, fail over, recover and restore under %s',
+      'workers share a commit page, write, save, fail over, recover and restore under %s',
       async (filter) => {
         const [root, unit] = [newFolder(), unitAfterBoot(filter)];
         const [dir, archive] = [join(root, 'data'), join(root, 'archive')];
@@ -59,6 +59,9 @@ describe.runIf(has('root', 'seccomp', 'time namespaces'))(
         const active = await start(unit, options);
         await active.ask('call', 'EVAL', "for i = 1, 2000 do redis.call('SET', i, i, 'EX', 999) end", 0);
         const standby = await start(unit, options);
+        await expect
+          .poll(async () => (await standby.ask<StoreStatus>('status')).shards, { timeout: 15_000 })
+          .toMatchObject([{ hasCommitPage: true }]);
         for (const worker of [active, standby]) await worker.ask('save', join(root, 'dump.rdb'));
         await active.kill();
         await standby.ask('call', 'SET', 'last', 'x'.repeat(200_000));

@@ -1,0 +1,280 @@
+/** The standbys of a sole voter read through its commit page, and otherwise under read leases (rules F9 to F12). */
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { uptime } from 'node:os';
+import { join } from 'node:path';
+import type { StoreStatus } from 'holdfast';
+import { describe, expect, test, vi } from 'vitest';
+import type { ReadCounts } from '../../../src/native/addon-read-lease.js';
+import { buildFaultLibrary } from '../../chaos/machines.js';
+import { has, UNSHARE, underFilter } from '../../support/capabilities.js';
+import { freePeers, temporaryDirectory } from '../../support/cluster.js';
+import type { PeerProcess } from '../../support/processes.js';
+import { expectEachWriteOnce, firstShard, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
+
+vi.setConfig({ testTimeout: 90_000 });
+
+/** One key in each of two shards. */
+const KEYS = ['{a}', '{b}'];
+/** No lease or page expires during a test, so a test fails if it depends on that. */
+const LONG_LEASES = { timers: { leaseMs: 600_000, electionTimeoutMs: 1_200_000 } } as const;
+/** On a busy machine, a standby can be late, and is then without a read lease for up to 32 s (rule F7). */
+const PATIENT = { timeout: 60_000, interval: 20 } as const;
+const INTENT_MS = 100;
+
+const shardsOf = async (worker: PeerProcess) => (await worker.ask<StoreStatus>('status')).shards;
+const readCounts = (worker: PeerProcess) => worker.ask<ReadCounts[]>('readCounts');
+const pagesSocket = ({ dir }: Workers) => join(dir, 'processes', 'pages');
+
+/** Waits without reading, because a read could obtain a read lease. */
+function untilAttached(standby: PeerProcess): Promise<void> {
+  return vi.waitFor(async () => {
+    for (const shard of await shardsOf(standby)) expect(shard).toMatchObject({ hasCommitPage: true });
+  }, SOON);
+}
+
+/** Reads until each shard of `standby` has served a further read in this way. */
+async function untilReadsBy(way: keyof ReadCounts, standby: PeerProcess): Promise<void> {
+  const before = await readCounts(standby);
+  await vi.waitFor(async () => {
+    for (const key of KEYS) await standby.ask('call', 'GET', key);
+    for (const [shard, counts] of (await readCounts(standby)).entries())
+      expect(counts[way], way).toBeGreaterThan(before[shard]?.[way] ?? 0);
+  }, PATIENT);
+}
+
+async function untilReadsPage(standby: PeerProcess): Promise<void> {
+  await untilAttached(standby);
+  await untilReadsBy('commitPage', standby);
+}
+
+function untilNoPage(standby: PeerProcess, reason: string): Promise<void> {
+  const expected = { hasCommitPage: false, whyNoCommitPage: expect.stringContaining(reason) };
+  return vi.waitFor(async () => expect(await firstShard(standby)).toMatchObject(expected), SOON);
+}
+
+/** Stops `standby` during `write`, which must set k to 'new'. The read is waiting when the standby resumes. */
+async function expectFreshAfterPause(standby: PeerProcess, write: () => Promise<unknown>): Promise<void> {
+  standby.signal('SIGSTOP');
+  await write();
+  const read = standby.ask('call', 'GET', 'k');
+  standby.signal('SIGCONT');
+  expect(await read).toBe('new');
+}
+
+/** Waits until the reads of `standby` fail. It needs a short `timeoutMs`. */
+function untilReadsFail(standby: PeerProcess): Promise<void> {
+  return vi.waitFor(
+    () => expect(standby.ask('call', 'GET', 'k')).rejects.toMatchObject({ code: 'NO_QUORUM' }),
+    SOON,
+  );
+}
+
+/** Returns a process's mappings of commit pages, and its descriptors of pages and sockets. */
+function resourcesOf({ pid }: PeerProcess): { mappings: string[]; descriptors: string[] } {
+  const mappings = readFileSync(`/proc/${pid}/maps`, 'utf8').match(/memfd:holdfast/g) ?? [];
+  const targets = readdirSync(`/proc/${pid}/fd`).map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`));
+  return { mappings, descriptors: targets.filter((target) => /^socket:|memfd:holdfast/.test(target)) };
+}
+
+describe.runIf(has('Linux'))('a commit page', () => {
+  test('serves the standbys in every shard without read leases, so no write waits for a paused one', async () => {
+    await using workers = new Workers({ shards: 2, ...LONG_LEASES });
+    const active = await workers.start();
+    expect(await shardsOf(active)).toMatchObject(KEYS.map(() => ({ hasCommitPage: false })));
+    const [paused, writer] = [await workers.start(), await workers.start()];
+    for (const standby of [paused, writer]) await untilReadsPage(standby);
+    await expectFreshAfterPause(paused, async () => {
+      for (const key of [...KEYS, 'k']) await writer.ask('call', 'SET', key, 'new');
+    });
+    for (const worker of [active, paused, writer]) {
+      for (const shard of await shardsOf(worker)) {
+        expect(shard).toMatchObject({ hasCommitPage: true, hasReadLease: false });
+        expect(shard).not.toHaveProperty('whyNoCommitPage');
+      }
+      expect(await readCounts(worker)).toMatchObject(KEYS.map(() => ({ readLease: 0 })));
+    }
+  });
+
+  test('lapses while its voter is paused, and the standbys attach to the page of each successor', async () => {
+    await using workers = new Workers({ shards: 2 });
+    const active = await workers.start();
+    const standbys = [await workers.start({ timeoutMs: 2_000 }), await workers.start()];
+    const [impatient] = standbys as [PeerProcess];
+    for (const standby of standbys) await untilReadsPage(standby);
+    active.signal('SIGSTOP');
+    await untilReadsFail(impatient);
+    active.signal('SIGCONT');
+    await untilReadsPage(impatient);
+
+    await workers.end(active, 'kill');
+    const next = await workers.withLock();
+    await next.ask('call', 'SET', 'k', 'new');
+    const other = standbys.find((standby) => standby !== next) as PeerProcess;
+    await untilReadsPage(other);
+    expect(await other.ask('call', 'GET', 'k')).toBe('new');
+  });
+
+  // A successor waits for the lease of a killed voter. After a clean close it does not, so the voter must close the page.
+  test.each([
+    ['kill', {}],
+    ['close', LONG_LEASES],
+  ] as const)('serves no stale read after its voter has exited (%s)', async (how, options) => {
+    await using workers = new Workers(options);
+    const [active, reader, next] = [await workers.start(), await workers.start(), await workers.start()];
+    await active.ask('call', 'SET', 'k', 'old');
+    await untilReadsPage(reader);
+    await expectFreshAfterPause(reader, async () => {
+      await workers.end(active, how);
+      await next.ask('call', 'SET', 'k', 'new');
+    });
+    await untilReadsPage(reader);
+  });
+
+  test('serves no stale read after a handover, and its former voter attaches to the next page', async () => {
+    await using workers = new Workers();
+    const [active, reader] = [await workers.start(), await workers.start()];
+    await active.ask('call', 'SET', 'k', 'old');
+    await untilReadsPage(reader);
+    await expectFreshAfterPause(reader, async () => {
+      const heir = await workers.start({ snapshotLogBytes: '1gb' });
+      await expect.poll(() => heir.ask('hasLock'), SOON).toBe(true);
+      await heir.ask('call', 'SET', 'k', 'new');
+    });
+    expect(await active.ask('call', 'GET', 'k')).toBe('new');
+    for (const standby of [active, reader]) await untilReadsPage(standby);
+  });
+
+  test('is still offered after its socket was deleted, with a path of any length', async () => {
+    await using workers = new Workers({}, 'long'.repeat(40));
+    await workers.start();
+    await untilReadsPage(await workers.start());
+    rmSync(pagesSocket(workers));
+    await expect.poll(() => existsSync(pagesSocket(workers)), SOON).toBe(true);
+    await untilReadsPage(await workers.start());
+  });
+
+  test('leaves no descriptor or mapping after close(), or in a voter that is alone again', async () => {
+    await using workers = new Workers({ shards: 2 });
+    const [active, standby] = [workers.spawn(), workers.spawn()];
+    for (const worker of [active, standby]) await worker.ask('hasLock');
+    const [ofActive, ofStandby] = [active, standby].map(resourcesOf);
+    await workers.start({}, active);
+    await untilReadsPage(await workers.start({}, standby));
+    for (const worker of [active, standby])
+      await vi.waitFor(() => expect(resourcesOf(worker).mappings).toHaveLength(2), SOON);
+
+    await workers.end(standby, 'close');
+    await vi.waitFor(() => expect(resourcesOf(standby)).toEqual(ofStandby), SOON);
+    await vi.waitFor(() => expect(JSON.stringify(resourcesOf(active))).not.toContain('memfd'), SOON);
+
+    await untilReadsPage(await workers.start({}, standby));
+    await workers.end(active, 'close');
+    await vi.waitFor(() => expect(resourcesOf(active)).toEqual(ofActive), SOON);
+    await vi.waitFor(() => expect(JSON.stringify(resourcesOf(standby))).not.toContain('memfd'), SOON);
+  });
+
+  // express-session redirects the browser before its SET is acknowledged, and any worker may get the next request.
+  test('makes a read through ioredis wait for a write that another process has only sent', async () => {
+    using folder = temporaryDirectory();
+    const [library, faults] = [join(folder.path, 'faulty-system.so'), join(folder.path, 'faults')];
+    buildFaultLibrary(library);
+    writeFileSync(faults, Int32Array.of(0, 0));
+    await using workers = new Workers();
+    const active = await workers.start(
+      {},
+      workers.spawn(['env', `LD_PRELOAD=${library}`, `FAULTS=${faults}`]),
+    );
+    const all = [active, ...(await workers.startTogether(2))];
+    for (const worker of all) await worker.ask('throughIoredis', 'PING');
+    for (const standby of all.slice(1)) await untilReadsPage(standby);
+    // Each sync now takes 30 ms longer. Truncating the file would end the process, which has mapped it.
+    writeFileSync(faults, Int32Array.of(30), { flag: 'r+' });
+
+    const pairs = all.flatMap((writer) =>
+      all.filter((one) => one !== writer).map((reader) => ({ writer, reader })),
+    );
+    for (const [login, { writer, reader }] of [...pairs, ...pairs, ...pairs].entries()) {
+      const beganMs = performance.now();
+      await writer.ask('beginThroughIoredis', 'login', 'SET', `session:${login}`, 'user');
+      const session = await reader.ask('throughIoredis', 'GET', `session:${login}`);
+      // After a stall, the intent may have lapsed.
+      if (performance.now() - beganMs < INTENT_MS)
+        expect(session, `from worker ${all.indexOf(writer)} to ${all.indexOf(reader)}`).toBe('user');
+      await writer.ask('outcome', 'login');
+    }
+  });
+});
+
+describe.runIf(has('time namespaces', 'pid namespaces', 'network namespaces'))('in namespaces', () => {
+  // A standby that ignored the offset of its clock would never read if it is ahead, and read forever if it is behind.
+  test.each([
+    ['a clock that is ahead', () => ['--time', '--boottime=86400']],
+    ['a clock that is behind', () => ['--time', `--boottime=${1 - Math.floor(uptime())}`]],
+    ['its own mounts, pids, IPC and network', () => ['--mount', '--pid', '--mount-proc', '--ipc', '--net']],
+  ])('a process with %s attaches, sees the page lapse, and offers its own', async (_, flags) => {
+    await using workers = new Workers();
+    const active = await workers.start();
+    const prefix = [...UNSHARE.split(' '), '--fork', '--kill-child', ...flags()];
+    const isolated = await workers.start({ timeoutMs: 2_000 }, workers.spawn(prefix));
+    await untilReadsPage(isolated);
+    active.signal('SIGSTOP');
+    await untilReadsFail(isolated);
+    await workers.end(active, 'kill');
+    await workers.withLock();
+    await untilReadsPage(await workers.start());
+  });
+});
+
+describe.runIf(has('Linux'))('without a commit page', () => {
+  test.runIf(has('seccomp'))('standbys use read leases, also after a promotion', async () => {
+    await using workers = new Workers();
+    const start = () => workers.start({}, workers.spawn(underFilter('~memfd_create:EPERM')));
+    const [active, reader, next] = [await start(), await start(), await start()];
+    await untilNoPage(reader, 'the active process cannot create it: ');
+    await untilNoPage(reader, 'memfd_create');
+    await untilReadsBy('readLease', reader);
+    await expectFreshAfterPause(reader, () => next.ask('call', 'SET', 'k', 'new'));
+
+    await next.ask('call', 'SET', 'k', 'old');
+    await untilReadsBy('readLease', reader);
+    await expectFreshAfterPause(reader, async () => {
+      await workers.end(active, 'kill');
+      await next.ask('call', 'SET', 'k', 'new');
+    });
+    await untilReadsBy('readLease', reader);
+  });
+
+  test('a standby with readLeases: false uses read barriers, beside one that is attached', async () => {
+    await using workers = new Workers();
+    await workers.start();
+    const standby = await workers.start({ readLeases: false });
+    await untilReadsPage(await workers.start());
+    await untilReadsBy('barrier', standby);
+    await untilNoPage(standby, 'readLeases');
+    expect(await readCounts(standby)).toMatchObject([{ commitPage: 0, readLease: 0 }]);
+  });
+
+  test('a store that grows to three voters under load returns to read leases, and loses nothing', async () => {
+    const peers = await freePeers(['a', 'b', 'c']);
+    const options = { shards: 2, secret: 'a secret of the test', autoHeal: false } as const;
+    await using a = new Workers({ ...options, name: 'a', peers: { a: peers.a as string } });
+    await using b = new Workers({ ...options, name: 'b', peers });
+    await using c = new Workers({ ...options, name: 'c', peers });
+    const [active, standby] = [await a.start(), await a.start()];
+    await untilReadsPage(standby);
+    for (const worker of [active, standby]) await startWriting(worker);
+    await untilAllWrite([active, standby]);
+
+    const [added] = await Promise.all([b.start(), c.start()]);
+    for (const name of ['b', 'c']) await active.ask('changeMembers', 'add', name);
+    for (const worker of [active, standby]) {
+      const closed = KEYS.map(() => ({ hasCommitPage: false }));
+      await expect.poll(() => shardsOf(worker), SOON).toMatchObject(closed);
+    }
+    await untilNoPage(standby, 'several voters');
+    await untilAllWrite([active, standby]);
+    await expectEachWriteOnce([active, standby]);
+    await untilReadsBy('readLease', standby);
+    await expectFreshAfterPause(standby, () => added.ask('call', 'SET', 'k', 'new'));
+  });
+});
