@@ -2,14 +2,14 @@ import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../../src/base/errors.js';
 import { limits } from '../../../src/base/limits.js';
-import { decodeText, ShardClient } from '../../../src/cluster/app/client.js';
+import { type Channel, decodeText, ShardClient } from '../../../src/cluster/app/client.js';
 import { RequestWriter } from '../../../src/cluster/entry-payload.js';
 import { CallerId, type ToShard } from '../../../src/cluster/protocol.js';
 import { Attempt } from '../../../src/commands/executor.js';
 import { encodeOutcome } from '../../support/payloads.js';
 
 /** `posted` has the messages and the request chunks of the client, in their order. */
-const open = () => {
+const open = (overrides: Partial<Channel> = {}) => {
   const posted: (ToShard | { type: 'requests'; shard: number; count: number; requests: Uint8Array })[] = [];
   const client: ShardClient = new ShardClient(0, {
     caller: CallerId.application,
@@ -22,6 +22,7 @@ const open = () => {
     // This process holds no read lease.
     waitAsLeaseholder: (_, id) => settle(client, [encodeOutcome('gone', id)]),
     awaitsIntent: () => false,
+    ...overrides,
   });
   return { client, posted };
 };
@@ -104,6 +105,25 @@ describe('a client', () => {
     client.abandoned([{ firstId: 3, count: 1, code: 'TIMEOUT', mayTakeEffect: true }]);
     const codes = (await outcomes).map((outcome) => outcome.status === 'rejected' && outcome.reason.code);
     expect(codes).toEqual(['WITHDRAWN', 'WITHDRAWN', 'TIMEOUT']);
+  });
+
+  it('asks the leader directly after a refused wait, unless a read has found an intent', async () => {
+    let [waits, hasIntent] = [0, false];
+    const { client } = open({
+      waitAsLeaseholder: (_, id) => {
+        waits++;
+        settle(client, [encodeOutcome('gone', id)]);
+      },
+      awaitsIntent: () => hasIntent,
+    });
+    const waitsAfterRead = async () => {
+      void client.barrier();
+      await turn();
+      return waits;
+    };
+    expect([await waitsAfterRead(), await waitsAfterRead()]).toEqual([1, 1]);
+    hasIntent = true;
+    expect(await waitsAfterRead()).toBe(2);
   });
 
   it('requests a barrier for new reads while earlier ones wait, so that their timeout starts', async () => {

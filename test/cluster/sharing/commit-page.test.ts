@@ -172,28 +172,42 @@ describe.runIf(has('Linux'))('a commit page', () => {
     await vi.waitFor(() => expect(resourcesOf(active)).toEqual(ofActive), SOON);
     await vi.waitFor(() => expect(JSON.stringify(resourcesOf(standby))).not.toContain('memfd'), SOON);
   });
+});
 
+/** Starts an active process whose syncs take 30 ms longer, and two standbys. All have an ioredis client. */
+async function withSlowSyncs(workers: Workers, folder: string): Promise<PeerProcess[]> {
+  const [library, faults] = [join(folder, 'faulty-system.so'), join(folder, 'faults')];
+  buildFaultLibrary(library);
+  writeFileSync(faults, Int32Array.of(0, 0));
+  const active = await workers.start({}, workers.spawn(['env', `LD_PRELOAD=${library}`, `FAULTS=${faults}`]));
+  const standbys = await workers.startTogether(2);
+  for (const worker of [active, ...standbys]) await worker.ask('throughIoredis', 'PING');
+  for (const standby of standbys) await untilReadsPage(standby);
+  // Truncating the file would end the process, which has mapped it.
+  writeFileSync(faults, Int32Array.of(30), { flag: 'r+' });
+  return [active, ...standbys];
+}
+
+describe.runIf(has('Linux'))('a write intent', () => {
   // express-session redirects the browser before its SET is acknowledged, and any worker may get the next request.
-  test('makes a read through ioredis wait for a write that another process has only sent', async () => {
+  test.each([
+    ['has only sent', []],
+    [
+      "holds behind other users' requests",
+      [
+        ['EXPIRE', 'other', '100'],
+        ['GET', 'other'],
+      ],
+    ],
+  ])('makes a read through ioredis wait for a write that another process %s', async (_, earlier) => {
     using folder = temporaryDirectory();
-    const [library, faults] = [join(folder.path, 'faulty-system.so'), join(folder.path, 'faults')];
-    buildFaultLibrary(library);
-    writeFileSync(faults, Int32Array.of(0, 0));
     await using workers = new Workers();
-    const active = await workers.start(
-      {},
-      workers.spawn(['env', `LD_PRELOAD=${library}`, `FAULTS=${faults}`]),
-    );
-    const all = [active, ...(await workers.startTogether(2))];
-    for (const worker of all) await worker.ask('throughIoredis', 'PING');
-    for (const standby of all.slice(1)) await untilReadsPage(standby);
-    // Each sync now takes 30 ms longer. Truncating the file would end the process, which has mapped it.
-    writeFileSync(faults, Int32Array.of(30), { flag: 'r+' });
-
+    const all = await withSlowSyncs(workers, folder.path);
     const pairs = all.flatMap((writer) =>
       all.filter((one) => one !== writer).map((reader) => ({ writer, reader })),
     );
     for (const [login, { writer, reader }] of [...pairs, ...pairs, ...pairs].entries()) {
+      for (const argv of earlier) await writer.ask('beginThroughIoredis', 'earlier', ...argv);
       const beganMs = performance.now();
       await writer.ask('beginThroughIoredis', 'login', 'SET', `session:${login}`, 'user');
       const session = await reader.ask('throughIoredis', 'GET', `session:${login}`);
@@ -202,6 +216,23 @@ describe.runIf(has('Linux'))('a commit page', () => {
         expect(session, `from worker ${all.indexOf(writer)} to ${all.indexOf(reader)}`).toBe('user');
       await writer.ask('outcome', 'login');
     }
+  });
+
+  test('does not hold up the read behind which its write is waiting', async () => {
+    using folder = temporaryDirectory();
+    await using workers = new Workers();
+    const [active] = (await withSlowSyncs(workers, folder.path)) as [PeerProcess];
+    const barriers = async () => (await readCounts(active))[0]?.barrier ?? 0;
+    const before = await barriers();
+    const rounds = 10;
+    for (let round = 0; round < rounds; round++) {
+      await active.ask('beginThroughIoredis', 'touch', 'EXPIRE', 'other', '100');
+      await active.ask('beginThroughIoredis', 'read', 'GET', `key:${round}`);
+      await active.ask('throughIoredis', 'SET', `key:${round}`, 'new');
+      expect(await active.ask('outcome', 'read')).toBeNull();
+    }
+    // On a busy machine, a read can also need a barrier because the lease has expired.
+    expect((await barriers()) - before).toBeLessThan(rounds / 2);
   });
 });
 

@@ -43,6 +43,7 @@ interface Callable<Args extends unknown[], Result> {
 /** Classes of which only Rust creates instances. They are compared as the results of functions. */
 type Returned =
   | 'BacklogReader'
+  | 'CommitPages'
   | 'Disk'
   | 'Forwarding'
   | 'Job'
@@ -52,6 +53,7 @@ type Returned =
   | 'LogQueue'
   | 'LogRead'
   | 'Logs'
+  | 'PageRequest'
   | 'RdbNewFile'
   | 'RdbSnapshot'
   | 'ShardLog'
