@@ -16,6 +16,7 @@ import { Raft } from '../../src/raft/raft.js';
 import { type LeaseState, Rules } from '../../src/raft/rules.js';
 import type { Milliseconds, Timers } from '../../src/raft/types.js';
 import { ARCHIVE_DEFECTS } from './archive/breaks.js';
+import { COMMIT_PAGE_DEFECTS } from './commit-page-breaks.js';
 import { type Defect, receives, replace, replaceGetter, rules } from './defect.js';
 import { EVENT_DEFECTS } from './events/breaks.js';
 import { LIFECYCLE_DEFECTS } from './lifecycle-breaks.js';
@@ -302,6 +303,7 @@ const defects = {
   },
   ...LOG_DEFECTS,
   ...READ_LEASE_DEFECTS,
+  ...COMMIT_PAGE_DEFECTS,
   ...REPLAY_DEFECTS,
   ...SHARING_DEFECTS,
   ...LIFECYCLE_DEFECTS,

@@ -136,6 +136,8 @@ export class Client {
     const start = scheduler.now;
     try {
       if (this.#world.partialMode !== undefined) return await this.#readAtLeader(shard, key);
+      // F12: the barrier also waits for the intent that this read finds.
+      if (this.#process.hasCommitPage(shard)) this.#process.linearizable(shard).llen(key);
       await this.#process.clients[shard]?.barrier();
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;

@@ -52,7 +52,7 @@ export class Faults {
       if (replica === undefined) this.#world.join(name);
       this.#change({ action: 'add', name });
     },
-    remove: ({ name }) => {
+    remove: ({ host: { name } }) => {
       if (this.#world.isSettled && this.#world.voters > 1) this.#change({ action: 'remove', name });
     },
     isolate: (peer) => this.#isolate(peer.id),

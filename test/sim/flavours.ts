@@ -6,7 +6,7 @@ import * as lists from './lists/swarm.js';
 import * as partial from './partial-swarm.js';
 import { Random } from './random.js';
 import { replayingFollower } from './replays.js';
-import { idleSharedDirectory, sharedDirectory } from './sharing.js';
+import { growingSharedDirectory, idleSharedDirectory, sharedDirectory } from './sharing.js';
 import { slowNetwork } from './slow-network.js';
 import type { Swarm } from './swarm.js';
 import * as core from './swarm.js';
@@ -34,6 +34,11 @@ export const FLAVOURS = {
     help: 'rare calls and faults meet a resting leader',
     weight: 10,
     draw: idleSharedDirectory,
+  },
+  growingSharedDirectory: {
+    help: 'a sole voter with standbys gains and loses voters',
+    weight: 4,
+    draw: growingSharedDirectory,
   },
   // Peers with directories.
   randomFaults: {

@@ -36,6 +36,10 @@ export class VirtualLock implements Lock {
     // The next holder does not wait for a long lease (rules E14 and E16).
     const isRevoked = machines.every(({ leaseUntil }) => leaseUntil <= now);
     world.checked(() => check(isRevoked, 'lease exclusivity', () => `process ${pid} unlocks with a lease`));
+    const hasPage = machines.some(({ page }) => page !== undefined);
+    world.checked(() =>
+      check(!hasPage, 'lease exclusivity', () => `process ${pid} unlocks with a commit page`),
+    );
     this.#disk.lock = { holder: undefined, messages: { options: this.message('options') } };
     return this;
   }

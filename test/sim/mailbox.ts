@@ -1,6 +1,9 @@
 import { Mailbox } from '../../src/cluster/app/mailbox.js';
 import type { Process } from './process.js';
 
+/** An intent that was stored this long ago has lapsed. */
+const LAPSED_MS = 500;
+
 /** The native queues of a process, with wake-ups in virtual time. */
 export class VirtualMailbox extends Mailbox {
   readonly #process: Process;
@@ -12,6 +15,19 @@ export class VirtualMailbox extends Mailbox {
 
   /** The process takes the replies after each of its steps. */
   override listen(): void {}
+
+  override submit(...request: Parameters<Mailbox['submit']>): void {
+    const { machines, now, world } = this.#process;
+    const [shard] = request;
+    if (this.#process.hasCommitPage(shard))
+      machines[shard]?.setClock(world.pages?.swarm.losesIntents ? now - LAPSED_MS : now);
+    super.submit(...request);
+  }
+
+  override awaitsIntent(shard: number): boolean {
+    if (this.#process.hasCommitPage(shard)) this.#process.machines[shard]?.setClock(this.#process.now);
+    return super.awaitsIntent(shard);
+  }
 
   protected override wake(): void {
     this.#process.after(0, 'io', () => this.#process.worker.logDriver.wake());

@@ -69,6 +69,7 @@ const total = {
   calls: 0,
   writes: 0,
   leaseReads: 0,
+  pageReads: 0,
   replaced: 0,
   promotions: 0,
   moves: 0,
@@ -89,6 +90,7 @@ function add(report: Report): void {
   total.calls += report.calls;
   total.writes += report.writes;
   total.leaseReads += report.leaseReads;
+  total.pageReads += report.pageReads;
   total.rollCalls += report.rollCalls;
   total.restores += report.restores;
   total.recoveries += report.recoveries;
@@ -110,6 +112,7 @@ function status(): string {
     `${total.calls} calls`,
     `${total.writes} acknowledged writes`,
     `${total.leaseReads} reads under a read lease`,
+    `${total.pageReads} reads through a commit page`,
     `${total.replaced} replaced peers`,
     `${total.promotions} promotions`,
     `${total.moves} moves`,

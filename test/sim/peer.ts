@@ -193,7 +193,9 @@ export class Peer {
       this.#termsAtEnd = this.process.machines.map((_, shard) => copyTerms(this.driver(shard)?.raft));
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
     this.#servedBeforeMs = this.servedMs;
-    if (this.#runs % 2 === 1)
+    // Only a process that has stopped its shards writes the record, so a page that is still open means a kill.
+    const hasPage = this.process?.machines.some((_, shard) => this.driver(shard)?.page.exists);
+    if (this.#runs % 2 === 1 && !hasPage)
       this.#settledTerms = this.process?.run?.shards.settledTerms() ?? this.#settledTerms;
     this.process = undefined;
   }

@@ -126,6 +126,7 @@ export class VirtualPlatform {
     const process = this.#process;
     const { world, peer, clock } = process;
     const { deployment } = peer;
+    const { pages } = world;
     const cache = deployment?.names.cacheOf(peer);
     const routes: Routes | undefined = deployment && {
       linkAt: (address) =>
@@ -151,6 +152,7 @@ export class VirtualPlatform {
           secret: undefined,
           route: (all) => all,
           maintain() {},
+          ...(pages && { requestPages: () => pages.request(process) }),
           close() {},
         },
       checkCanListen: async () => world.sharing?.checkCanListen(),

@@ -57,8 +57,7 @@ export class Process {
   readonly clients: readonly ShardClient[];
   readonly machines: readonly VirtualStateMachine[];
   readonly reads: readonly NativeHandle<string>[];
-  /** Handles that read under a read lease, and handles that read without conditions. */
-  readonly linearizable: readonly NativeHandle<string>[];
+  /** Handles that read without conditions. */
   readonly plain: readonly NativeHandle<string>[];
   /** By shard: everything acknowledged before this time of the lease clock is applied. */
   readonly freshness: Float64Array;
@@ -68,6 +67,7 @@ export class Process {
   readonly events: ProcessEvents | undefined;
   /** Set if `open()` has abandoned this attempt. */
   nextAttempt: OpenAttempt | undefined;
+  readonly #linearizable: readonly NativeHandle<string>[];
   readonly #afterFailure: (error: unknown) => OpenAttempt | undefined;
   readonly #platform: VirtualPlatform;
   readonly #opening = deferred<OpenOutcome>();
@@ -87,7 +87,7 @@ export class Process {
     this.events = world.messages && new ProcessEvents(world, world.messages, peer, this);
     this.machines = world.truths.map((_, shard) => this.#newMachine(shard));
     this.reads = this.machines.map(({ id }) => native.attach([id], 'local', false));
-    this.linearizable = this.machines.map(({ id }) => native.attach([id], 'linearizable', false));
+    this.#linearizable = this.machines.map(({ id }) => native.attach([id], 'linearizable', false));
     this.plain = this.machines.map(({ id }) => native.attach([id], 'plain', false));
     this.#platform = new VirtualPlatform(this);
     const options = this.#options();
@@ -135,6 +135,18 @@ export class Process {
 
   hasReadLease(shard: number): boolean {
     return this.now < (this.machines[shard]?.readLeaseUntil ?? 0);
+  }
+
+  /** Whether this process has opened a commit page, or is attached to one. */
+  hasCommitPage(shard: number): boolean {
+    const { page, isAttached = false } = this.machines[shard] ?? {};
+    return isAttached || page !== undefined;
+  }
+
+  /** Returns a handle that reads under a read lease or through a commit page. It is only valid in the current step. */
+  linearizable(shard: number): NativeHandle<string> {
+    this.machines[shard]?.setClock(this.now);
+    return this.#linearizable[shard] as NativeHandle<string>;
   }
 
   /** The real time at which the lease clock showed `leaseMs`. */
@@ -304,7 +316,7 @@ export class Process {
     this.#hasEnded = true;
     this.#platform.end();
     this.events?.wakeUps.end();
-    for (const handle of [...this.reads, ...this.linearizable, ...this.plain]) handle.release();
+    for (const handle of [...this.reads, ...this.#linearizable, ...this.plain]) handle.release();
     for (const { id } of this.machines) native.machineClose(id);
   }
 
@@ -333,17 +345,30 @@ export class Process {
         if (!raft?.followers().every(isIdleStandby)) state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);
       },
-      onReadLease: (untilMs) => {
-        if (this.peer.isNeighbour) return;
-        this.world.checked(() => state?.granted(`${this.peer.id}/${shard}`, term(), this.realTime(untilMs)));
-        this.world.checkReadLease(this.peer, shard);
-      },
+      onReadLease: (untilMs) => this.#checkGrant(shard, term(), untilMs),
+      onPage: (name) => this.world.pages?.opened(this, shard, name),
+      onPageRenewed: (untilMs) =>
+        this.world.checked(() => this.world.pages?.checkRenewal(this, shard, untilMs)),
       victim: () => {
         const { swarm, random } = this.world;
         return swarm.readers !== undefined && random.chance(0.05) ? random.pick(['a', 'c', 'h']) : undefined;
       },
       execute: (finished) => this.#execute(finished),
     });
+  }
+
+  #checkGrant(shard: number, term: number, untilMs: number): void {
+    const { world, peer } = this;
+    if (peer.isNeighbour) return;
+    const name = `${peer.id}/${shard}`;
+    world.checked(() => {
+      world.truths[shard]?.state.granted(name, term, this.realTime(untilMs));
+      // F9: a grant can still answer a request that the standby sent before it attached.
+      const { attachedAt = Number.POSITIVE_INFINITY } = this.machines[shard] ?? {};
+      const isEarlier = untilMs <= attachedAt + world.swarm.timers.leaseMs;
+      check(isEarlier, 'no read lease beside a commit page', () => `${name} keeps renewing its read lease`);
+    });
+    world.checkLocalReads(peer, shard);
   }
 
   /** A lease may serve any read from its first instant on. */

@@ -48,7 +48,7 @@ const WRITES: readonly Write[] = [
   (value, random) => [['SET', 'b', random.chance(0.1) ? value.padEnd(130_000) : value]],
 ];
 
-/** A caller that reads under the read lease of its process, and writes one request at a time. */
+/** A caller that reads under the read lease or the commit page of its process, and writes one request at a time. */
 export class Reader {
   readonly #world: World;
   readonly #process: Process;
@@ -95,11 +95,12 @@ export class Reader {
   #read(shard: number): void {
     const { random, scheduler, swarm } = this.#world;
     const key = `k${random.int(1, swarm.keys)}`;
-    // This call also asks for a lease. The addon does not know the simulated clock, so its result may not count.
-    const length = this.#process.linearizable[shard]?.llen(key);
-    if (length === undefined || !this.#process.hasReadLease(shard)) return;
+    // This call also asks for a lease.
+    const length = this.#process.linearizable(shard).llen(key);
+    if (length === undefined) return;
+    const kind = this.#process.hasCommitPage(shard) ? 'commit page' : 'read lease';
     if (this.#world.deployment?.lineage.isOutdated(this.#process)) return;
     const list = this.#world.list(`${shard}/${key}`);
-    this.#world.checked(() => list.read('read lease', scheduler.now, scheduler.now, length));
+    this.#world.checked(() => list.read(kind, scheduler.now, scheduler.now, length));
   }
 }

@@ -1,6 +1,8 @@
 /** The interleavings that some deliberate defects need, and that only one of hundreds of random schedules contains. */
 import { truncateSync } from 'node:fs';
+import { decodeText } from '../../src/cluster/app/client.js';
 import { type FullMessage, unpackMessage } from '../support/log-messages.js';
+import { RELIABLE_PAGES } from './commit-pages.js';
 import type { Peer } from './peer.js';
 import { type Scenario, SILENT_READERS, type Stage } from './stage.js';
 
@@ -28,6 +30,15 @@ const BUSY = { clients: 1, keys: 1, pendingMax: 50, thinkMs: 20 } as const;
 const SHORT_LOG = { snapshotLogBytes: 3_000 } as const;
 
 const SHARED = { sharing: { waiting: 0, isGentle: false } } as const;
+
+/** A sole voter whose standbys attach to its commit page, and read only for the checkers. */
+const PAGED = { ...SILENT_READERS, peers: 1, sharing: { ...SHARED.sharing, pages: RELIABLE_PAGES } } as const;
+
+/** Writes a key that the checkers read. */
+async function writeProbedKey(stage: Stage, { process }: Peer): Promise<void> {
+  process?.enter('io', () => void process.clients[0]?.request(['INCR', 'a'], decodeText).catch(() => {}));
+  await stage.wait(50);
+}
 
 async function freezeBesideStandby(stage: Stage, member: Peer): Promise<void> {
   stage.world.sharing?.startStandby(member);
@@ -105,9 +116,56 @@ export const SCENARIOS = {
     async play(stage, a) {
       const standbys = [0, 1].map(() => stage.world.sharing?.startStandby(a));
       await stage.wait(stage.world.random.between(2_500, 3_000));
-      for (const standby of standbys) standby?.linearizable[0]?.llen('filler');
+      for (const standby of standbys) standby?.linearizable(0).llen('filler');
       await stage.wait(1_000, () => standbys.every((standby) => standby?.hasReadLease(0)));
       await promoteStandby(stage, a);
+    },
+  },
+  /** A resting voter is killed. One standby sleeps through the promotion of the other, and stays attached to the page. */
+  pausedThroughPromotion: {
+    swarm: PAGED,
+    async play(stage, a) {
+      const [paused] = [0, 1].map(() => stage.world.sharing?.startStandby(a));
+      await stage.wait(stage.world.random.between(2_500, 3_000));
+      paused?.peer.pause(1_000);
+      await promoteStandby(stage, a);
+      await writeProbedKey(stage, a);
+    },
+  },
+  /** A sole voter restarts after a write that its standby has missed. The standby then receives only heartbeats. */
+  restartPastStandby: {
+    swarm: PAGED,
+    async play(stage, a) {
+      stage.world.sharing?.startStandby(a);
+      await stage.wait(500);
+      stage.allow(({ type }) => type !== 'append');
+      await writeProbedKey(stage, a);
+      await stage.restart(a);
+      await stage.wait(500);
+    },
+  },
+  /** A standby misses a write while its request for the first commit page is in flight. */
+  writeBeforePage: {
+    swarm: { ...PAGED, sharing: { ...PAGED.sharing, pages: { ...RELIABLE_PAGES, delayMs: 100 } } },
+    async play(stage, a) {
+      const standby = stage.world.sharing?.startStandby(a);
+      await stage.wait(
+        500,
+        () => standby?.peer.driver(0)?.page.obstacle === undefined && standby?.isOpen === true,
+      );
+      stage.allow(({ type }) => type !== 'append');
+      await writeProbedKey(stage, a);
+      await stage.wait(500);
+    },
+  },
+  /** A sole voter closes while its standby is attached to the commit page. */
+  closeBesideStandby: {
+    swarm: PAGED,
+    async play(stage, a) {
+      stage.world.sharing?.startStandby(a);
+      await stage.wait(500);
+      if (a.process !== undefined) stage.world.sharing?.close(a.process);
+      await stage.wait(500);
     },
   },
   /** A new leader hands over while the lease of the previous one still runs. */

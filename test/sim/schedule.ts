@@ -31,6 +31,8 @@ export interface Report {
   readonly writes: number;
   /** Reads that were served under a read lease. */
   readonly leaseReads: number;
+  /** Reads that were served through a commit page. */
+  readonly pageReads: number;
   /** Voters that lost their data and were replaced. */
   readonly replaced: number;
   /** Waiting processes that have continued as the member of their directory. */
@@ -182,6 +184,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     calls: world.clients.reduce((sum, client) => sum + client.finished, 0),
     writes: world.writes,
     leaseReads: world.leaseReads,
+    pageReads: world.pageReads,
     replaced: world.replaced,
     promotions: world.sharing?.promotions ?? 0,
     handOvers: world.sharing?.handOvers ?? 0,

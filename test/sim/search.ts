@@ -49,6 +49,10 @@ export function explain(report: Report | undefined, writes = report?.writes ?? 0
  * Returns the part of a report that follows from its seed. A leaseholder can refuse to read a hash until the addon's cron
  * thread has removed an expired field, and that thread runs in real time.
  */
-export function repeatable({ leaseReads: _, ...rest }: Report): Omit<Report, 'leaseReads'> {
+export function repeatable({
+  leaseReads: _,
+  pageReads: __,
+  ...rest
+}: Report): Omit<Report, 'leaseReads' | 'pageReads'> {
   return rest;
 }

@@ -3,6 +3,7 @@ import { HoldfastError } from '../../src/base/errors.js';
 import type { DirectoryAccess } from '../../src/cluster/sharing/directory-access.js';
 import type { StoreOptions } from '../../src/options/store-options.js';
 import { check } from './checkers/violation.js';
+import { drawPages, type PageSwarm } from './commit-pages.js';
 import type { Death } from './disk.js';
 import { Peer } from './peer.js';
 import type { Process } from './process.js';
@@ -18,6 +19,8 @@ export interface SharingSwarm {
   readonly isGentle: boolean;
   /** How many times rarer than usual reloads and handovers are. Default: 1. */
   readonly rarity?: number;
+  /** Without it, no standby asks for a commit page. */
+  readonly pages?: PageSwarm;
 }
 
 /** Workers on one directory, alone or on each of three peers, are killed and reloaded. */
@@ -36,7 +39,7 @@ export function sharedDirectory(random: Random): Partial<Swarm> {
   };
   return {
     ...swarm,
-    peers: random.pick([1, 1, 3, 3, 3]),
+    peers: random.pick([1, 1, 1, 3, 3, 3]),
     shards: random.pick([1, 1, 2]),
     limits: random.chance(0.5) ? { joinReplayBytesMin: 200 } : {},
     clients: 1,
@@ -48,7 +51,7 @@ export function sharedDirectory(random: Random): Partial<Swarm> {
     faultEveryMs: random.pick([40, 150]),
     buggify: isGentle ? 0 : random.pick([0, 0.3]),
     weights: only({ kill: 2, pause: isGentle ? 0.3 : 1, ...(!isGentle && harsh) }),
-    sharing: { waiting: random.pick([1, 2]), isGentle },
+    sharing: { waiting: random.pick([1, 2]), isGentle, pages: drawPages(random) },
   };
 }
 
@@ -61,7 +64,23 @@ export function idleSharedDirectory(random: Random): Partial<Swarm> {
     readers: { thinkMs: 40_000, writeShare: 0.3 },
     faultsMs: 30_000,
     faultEveryMs: 3_000,
-    sharing: { waiting: random.pick([1, 2, 3]), isGentle: false, rarity: 8 },
+    sharing: { waiting: random.pick([1, 2, 3]), isGentle: false, rarity: 8, pages: drawPages(random) },
+  };
+}
+
+/** A sole voter gains further voters and loses them again, so its standbys alternate between pages and read leases. */
+export function growingSharedDirectory(random: Random): Partial<Swarm> {
+  const pages = { ...drawPages(random), share: random.pick([0.7, 1]) };
+  return {
+    ...sharedDirectory(random),
+    peers: 1,
+    thinkMs: 50,
+    readers: { thinkMs: 60, writeShare: 0.3 },
+    faultsMs: 5_000,
+    faultEveryMs: 150,
+    buggify: random.pick([0, 0, 0.1]),
+    weights: only({ add: 1, remove: 4, kill: 0.3, pause: 0.3, transfer: 0.5, cutPair: 0.2, heal: 1 }),
+    sharing: { waiting: random.pick([1, 2]), isGentle: false, rarity: 3, pages },
   };
 }
 
@@ -96,6 +115,11 @@ export class Sharing {
   start(): void {
     this.#hasStarted = true;
     for (const member of [...this.#world.peers]) this.#manage(member);
+  }
+
+  /** The directory of a peer that joins later gets standbys too, because that peer can become the sole voter. */
+  joined(member: Peer): void {
+    if (this.#hasStarted) this.#manage(member);
   }
 
   /** Returns the store-wide options of a new process. The one that sets more of them is handed the lock (rule I7). */
@@ -169,7 +193,7 @@ export class Sharing {
       else if (!member.isAlive && standbys.length === 0) this.#launch(member);
       else if (random.chance(CHECK_EVERY_MS / CLOSE_EVERY_MS / this.#rarity))
         // A paused process may only get here after the faults have ended, when it is expected to stay.
-        process?.enter('io', () => world.isCalm || this.#close(process));
+        process?.enter('io', () => world.isCalm || this.close(process));
     });
   }
 
@@ -184,13 +208,14 @@ export class Sharing {
     process.opened
       .then((outcome) => {
         if (outcome === 'open') this.#world.startCallers(process.peer, process);
-        if (outcome === 'abandoned') this.#close(process);
+        if (outcome === 'abandoned') this.close(process);
       })
       .catch((error) => this.#world.failed(error));
     return process;
   }
 
-  #close(process: Process): void {
+  /** Calls `close()`, after which the process exits. */
+  close(process: Process): void {
     if (process.isClosing) return;
     this.#world.trace(() => `${process.peer.id} closes`);
     process

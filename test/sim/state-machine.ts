@@ -5,6 +5,7 @@ import { native } from '../../src/native/addon.js';
 import type { ShardMemory } from '../../src/native/addon-partial.js';
 import { Field } from '../../src/raft/native-log.js';
 import type { Entry, EntryId, LogIndex } from '../../src/raft/types.js';
+import type { Page } from './commit-pages.js';
 
 /** What a {@link VirtualStateMachine} reports, and how long entries take. */
 export interface MachineOptions {
@@ -22,6 +23,10 @@ export interface MachineOptions {
   readonly onLease: (untilMs: number, begins: boolean) => void;
   /** Called when the read lease begins or is renewed. */
   readonly onReadLease: (untilMs: number) => void;
+  /** Called when this process opens a commit page. */
+  readonly onPage: (name: string) => Page | undefined;
+  /** Called when this process renews its commit page. */
+  readonly onPageRenewed: (untilMs: number) => void;
   /** Returns a key that the leader evicts with its next entry, if any. */
   readonly victim: () => string | undefined;
   /** Calls `finished` when a long entry has been executed. Returns false if the entry takes no time. */
@@ -30,9 +35,6 @@ export interface MachineOptions {
 
 /** Real time passes while an entry is executed, but no virtual time. */
 const WAIT_MS = 60_000;
-
-/** A time that the real lease clock does not reach. */
-const NEVER_MS = 1e12;
 
 /** The simulated releases have the same commands, so the addon executes all entries by its own rules. */
 function withNativeVersion(payload: Uint8Array): Uint8Array {
@@ -48,6 +50,12 @@ export class VirtualStateMachine extends PartialModeMachine {
   /** Until when the lease serves reads, on the lease clock. */
   leaseUntil = 0;
   readLeaseUntil = 0;
+  /** The commit page that this process has opened as a voter. */
+  page: Page | undefined;
+  /** While this process is attached to a commit page as a standby: since when, on the lease clock. */
+  attachedAt: number | undefined;
+  /** The demand of callers that {@link withoutDemand} has taken from the addon. */
+  #hasDemand = false;
   /** The number of snapshots that were loaded. */
   restores = 0;
   /** Whether the stale keys are dropped, and no snapshot has replaced them yet (rule S8). */
@@ -57,6 +65,10 @@ export class VirtualStateMachine extends PartialModeMachine {
   constructor(id: number, options: MachineOptions) {
     super(id, WAIT_MS);
     this.#options = options;
+  }
+
+  get isAttached(): boolean {
+    return this.attachedAt !== undefined;
   }
 
   /** The real size does not follow from the seed. With 0, the limit of the swarm alone decides rule S6. */
@@ -116,17 +128,54 @@ export class VirtualStateMachine extends PartialModeMachine {
     return this.#options.memory();
   }
 
-  /** The native gate compares leases with the real clock, so it stays closed. */
+  /** The native gate stays closed, because the peer's own reads do not set the simulated clock first. */
   override publishLease(untilMs: number): void {
     const begins = this.leaseUntil === 0 && untilMs > 0;
     this.leaseUntil = untilMs;
     if (untilMs > 0) this.#options.onLease(untilMs, begins);
   }
 
-  /** The native gate is open for as long as a lease is published. Callers compare its end with the simulated clock. */
   override publishReadLease(untilMs: number): void {
     this.readLeaseUntil = untilMs;
-    super.publishReadLease(untilMs > 0 ? NEVER_MS : 0);
+    super.publishReadLease(untilMs);
     if (untilMs > 0) this.#options.onReadLease(untilMs);
+  }
+
+  /** Sets the time by which the addon judges the read lease, the commit page and intents. */
+  setClock(nowMs: number): void {
+    native.machineSimulateClock(this.id, nowMs);
+  }
+
+  /** Runs the reads of a checker. If they counted as demand, the leader would rarely rest (rule E16). */
+  withoutDemand<T>(reads: () => T): T {
+    this.#hasDemand = this.takeDemand();
+    const result = reads();
+    super.takeDemand();
+    return result;
+  }
+
+  override takeDemand(): boolean {
+    const hasDemand = super.takeDemand() || this.#hasDemand;
+    this.#hasDemand = false;
+    return hasDemand;
+  }
+
+  override openPage(name: string, commit: LogIndex): void {
+    native.machineOpenPage(this.id, name, commit, false);
+    this.page = this.#options.onPage(name);
+  }
+
+  override renewPage(untilMs: number): void {
+    super.renewPage(untilMs);
+    if (this.page === undefined) return;
+    this.page.aliveUntil = untilMs;
+    this.#options.onPageRenewed(untilMs);
+  }
+
+  override dropPage(): void {
+    super.dropPage();
+    if (this.page !== undefined) this.page.aliveUntil = 0;
+    this.page = undefined;
+    this.attachedAt = undefined;
   }
 }

@@ -6,7 +6,13 @@ import { makers } from '../../src/native/reply-makers.js';
 import { buildWithCargo } from '../support/cargo.js';
 
 /** In the order of `Break` in `native/src/log/breaks.rs`. */
-const SWITCHES = ['commitOldTerm', 'truncateWithoutCompare', 'outcomeAfterGap', 'baseKeepsConflict'] as const;
+const SWITCHES = [
+  'commitOldTerm',
+  'truncateWithoutCompare',
+  'outcomeAfterGap',
+  'baseKeepsConflict',
+  'publishAfterApply',
+] as const;
 
 type BreakableAddon = typeof native & { logsBreak(rule: number | undefined): void };
 

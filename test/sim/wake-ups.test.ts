@@ -1,9 +1,11 @@
 /** Counts the messages and maintenance passes of idle and lightly loaded stores (section 2.5 and rule E16). */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { decodeText } from '../../src/cluster/app/client.js';
 import { LogUpkeep } from '../../src/cluster/shard/log-upkeep.js';
 import { Lease } from '../../src/raft/lease.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { repetitions } from '../support/effort.js';
+import { RELIABLE_PAGES } from './commit-pages.js';
 import { VirtualLock } from './lock.js';
 import type { Process } from './process.js';
 import { explain, search, UNTIMED } from './search.js';
@@ -138,7 +140,7 @@ describe('four workers on one directory', UNTIMED, () => {
 
   it('get a read lease immediately after a rest, and do not take the rest for latency', async () => {
     const { stage, active, standby } = await idleStore();
-    standby.linearizable[0]?.llen('filler');
+    standby.linearizable(0).llen('filler');
     void standby.clients[0]?.barrier();
     await stage.wait(TIMERS.heartbeatMs + 5);
     expect(standby.hasReadLease(0)).toBe(true);
@@ -162,5 +164,55 @@ describe('four workers on one directory', UNTIMED, () => {
   it('do not rest beside other voters', async () => {
     const { count } = await idleStore({ peers: 3 });
     expect((await count()).messages).toEqual({ heartbeat: 100, heartbeatReply: 100 });
+  });
+});
+
+describe('four workers with a commit page', UNTIMED, () => {
+  /** Like {@link idleStore}, but all standbys keep reading. With `share` 0, they do so under read leases. */
+  async function readingStore(share = 1) {
+    const sharing = { waiting: 0, isGentle: true, pages: { ...RELIABLE_PAGES, share } };
+    const store = await idleStore({ sharing, readers: { thinkMs: 30, writeShare: 0 } });
+    for (const standby of store.standbys)
+      expect([standby.hasCommitPage(0), standby.hasReadLease(0)]).toEqual([share === 1, share === 0]);
+    return store;
+  }
+
+  it('get one frame for each commit, and acknowledge few of them (F11)', async () => {
+    const { stage, standby, count } = await readingStore();
+    await stage.write(standby.peer, 50);
+    const { messages } = await count(() => stage.write(standby.peer, 100));
+    const { append = 0, appendReply = 0 } = messages;
+    // The leader also probes a standby that has been quiet for long. Each probe is acknowledged.
+    expect(append).toBeLessThanOrEqual(3 * 100 + appendReply);
+    expect(appendReply).toBeLessThanOrEqual(3 * 5);
+  });
+
+  it.each([
+    ['no write with a page', 1, false],
+    ['a write with a read lease', 0, true],
+  ])('delay %s when one of them is paused (F11)', async (_, share, isDelayed) => {
+    const { world, stage, standbys } = await readingStore(share);
+    const [writer, paused] = standbys as [Process, Process];
+    paused.pause();
+    let slowestMs = 0;
+    // More writes than fit into the window of the paused standby.
+    for (let i = 0; i < 100; i++) {
+      const beganAt = world.scheduler.now;
+      let isDone = false;
+      void writer.clients[0]?.request(['INCR', 'a'], decodeText).then(() => {
+        isDone = true;
+      });
+      await stage.wait(1_000, () => isDone);
+      slowestMs = Math.max(slowestMs, world.scheduler.now - beganAt);
+    }
+    expect(slowestMs > 20, `${slowestMs} ms`).toBe(isDelayed);
+  });
+
+  it('keep resting while nobody reads', async () => {
+    const { stage, standby, count } = await idleStore({
+      sharing: { waiting: 0, isGentle: true, pages: RELIABLE_PAGES },
+    });
+    expect(standby.hasCommitPage(0)).toBe(true);
+    expect((await count(() => stage.wait(7_000))).messages).toEqual({ heartbeat: 60, heartbeatReply: 60 });
   });
 });

@@ -27,6 +27,7 @@ import { Logs } from './checkers/logs.js';
 import { NewestState } from './checkers/states.js';
 import { check, Violation } from './checkers/violation.js';
 import { Client } from './client.js';
+import { Pages } from './commit-pages.js';
 import { Messages } from './events/messages.js';
 import { drawSwarm, type Flavour, flavourOf, vary } from './flavours.js';
 import { Deployment } from './lists/deployment.js';
@@ -85,6 +86,7 @@ export class World {
   readonly neighbour: Neighbour | undefined;
   readonly archive: ArchiveWatch | undefined;
   readonly sharing: Sharing | undefined;
+  readonly pages: Pages | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
   /** The hosts of the second application. */
@@ -104,6 +106,8 @@ export class World {
   replaced = 0;
   /** Reads that were served under a read lease, and compared with the newest state. */
   leaseReads = 0;
+  /** The same for reads through a commit page. */
+  pageReads = 0;
   /** Acknowledged writes that the checkers follow. */
   writes = 0;
   /** The last phase: nothing new goes wrong. */
@@ -146,6 +150,7 @@ export class World {
     this.neighbour = second && this.deployment && new Neighbour(this, second, this.deployment);
     this.archive = this.swarm.archive && new ArchiveWatch(this, this.swarm.archive);
     this.sharing = this.swarm.sharing && new Sharing(this, this.swarm.sharing);
+    this.pages = this.swarm.sharing?.pages && new Pages(this, this.swarm.sharing.pages);
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
       logs: new Logs(),
@@ -248,6 +253,7 @@ export class World {
     const peer = this.add(name);
     this.start(peer);
     this.network.started(peer.id);
+    this.sharing?.joined(peer);
     return peer;
   }
 
@@ -305,7 +311,8 @@ export class World {
   /** A peer without a vote in shard 0, such as a removed one. */
   get replica(): Peer | undefined {
     const known = this.configurations(0).flatMap(({ configuration }) => configuration.members);
-    return this.peers.find(({ name, isGone }) => !isGone && !known.some((member) => member.name === name));
+    const hosts = this.peers.filter(({ isGone, sharesWith }) => !isGone && sharesWith === undefined);
+    return hosts.find(({ name }) => !known.some((member) => member.name === name));
   }
 
   /** The lowest number of voters of a shard. */
@@ -458,24 +465,28 @@ export class World {
       if (lineage?.applies(peer, shard, entry, commitTermOf(peer, shard)) === false) return;
       if (groupMs !== undefined) truth.logs.time(index, groupMs);
       if (!truth.logs.applies(peer.id, applied, current, this.scheduler.now))
-        return this.checkReadLease(peer, shard);
+        return this.checkLocalReads(peer, shard);
       this.releases.committed(shard, entry);
       this.messages?.committed(shard, index, peer);
       if (index === truth.logs.committed) this.partialMode?.committed(shard, entry, peer);
       truth.logs.durable(applied, lineage?.isInherited(shard, term) || this.#isOnQuorum(peer, shard, entry));
       for (const other of this.peers) this.#checkLease(peer, other, shard, commitTermOf(peer, shard));
+      this.pages?.checkCommit(peer, shard, commitTermOf(peer, shard));
       const handle = peer.process?.plain[shard];
       if (this.swarm.readers !== undefined && handle !== undefined) truth.state.record(handle);
-      for (const other of this.peers) this.checkReadLease(other, shard);
+      for (const other of this.peers) this.checkLocalReads(other, shard);
     });
   }
 
-  /** If `peer` holds a read lease, each read that it would serve now must return the newest state. */
-  checkReadLease({ id, process }: Peer, shard: number): void {
-    const handle = process?.hasReadLease(shard) ? process.linearizable[shard] : undefined;
-    if (handle === undefined) return;
+  /** If `peer` holds a read lease or is attached to a commit page, each read that it would serve now must return the newest state. */
+  checkLocalReads({ id, process }: Peer, shard: number): void {
+    const machine = process?.machines[shard];
+    if (process === undefined || machine === undefined) return;
+    const compare = (how: string) =>
+      this.truths[shard]?.state.compare(`${id}/${shard}`, how, process.linearizable(shard)) ?? 0;
     this.checked(() => {
-      this.leaseReads += this.truths[shard]?.state.compare(`${id}/${shard}`, handle) ?? 0;
+      if (machine.isAttached) this.pageReads += machine.withoutDemand(() => compare('through a commit page'));
+      else if (process.hasReadLease(shard)) this.leaseReads += compare('under a read lease');
     });
   }
 

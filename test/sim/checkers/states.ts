@@ -32,7 +32,8 @@ const PROBES: Readonly<Record<string, Probe>> = {
 
 /**
  * The newest state of a shard that any peer has reached. A caller on that peer may have seen it, so a read under a
- * read lease must return this state or be refused. No caller has to be there at the right moment to notice a stale read.
+ * read lease or through a commit page must return this state or be refused. No caller has to be there at the right
+ * moment to notice a stale read.
  */
 export class NewestState {
   readonly #results = new Map<string, unknown>();
@@ -59,16 +60,16 @@ export class NewestState {
     for (const [name, probe] of Object.entries(PROBES)) this.#results.set(name, probe(handle));
   }
 
-  /** Runs all reads on the leaseholder. Returns how many of them the handle has allowed. */
-  compare(leaseholder: string, handle: NativeHandle<string>): number {
+  /** Runs all reads on `reader`, which serves them as `how` says. Returns how many of them the handle has allowed. */
+  compare(reader: string, how: string, handle: NativeHandle<string>): number {
     let allowed = 0;
     for (const [name, probe] of Object.entries(PROBES)) {
       const [result, newest] = [probe(handle), this.#results.get(name)];
       if (result === undefined) continue;
       allowed++;
       const text = () =>
-        `${leaseholder}: ${name} returns ${JSON.stringify(result)}, not ${JSON.stringify(newest)}`;
-      check(result === newest, 'fresh read under a read lease', text);
+        `${reader}: ${name} returns ${JSON.stringify(result)}, not ${JSON.stringify(newest)}`;
+      check(result === newest, `fresh read ${how}`, text);
     }
     return allowed;
   }

@@ -1,0 +1,123 @@
+/** Deliberate defects in the rules of commit pages (F9 and F10). */
+
+import { CommitPageDriver } from '../../src/cluster/shard/commit-page-driver.js';
+import { ReadLeaseDriver } from '../../src/cluster/shard/read-lease-driver.js';
+import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
+import { native } from '../../src/native/addon.js';
+import { Raft } from '../../src/raft/raft.js';
+import { RELIABLE_PAGES } from './commit-pages.js';
+import { type Defect, replace, replaceGetter, together } from './defect.js';
+import { SCENARIOS } from './scenarios.js';
+import { VirtualStateMachine } from './state-machine.js';
+import { switchOn } from './switches.js';
+
+const SINGLE = {
+  flavour: 'sharedDirectory',
+  swarm: { peers: 1, sharing: { waiting: 2, isGentle: false, pages: RELIABLE_PAGES } },
+} as const;
+
+const STALE_READ = /fresh read through a commit page/;
+
+/** A time that no lease clock reaches. */
+const NEVER_MS = 1e12;
+
+/** Runs `method` of `target` with a defect that is not installed at other times. */
+function during<T extends object>(target: T, method: keyof T, install: () => () => void): () => void {
+  return replace(target, method, (original) => {
+    return function (this: T, ...args: unknown[]) {
+      const restore = install();
+      try {
+        return (original as (...args: unknown[]) => unknown).apply(this, args);
+      } finally {
+        restore();
+      }
+    } as T[keyof T];
+  });
+}
+
+export const COMMIT_PAGE_DEFECTS = {
+  'page-marks-after-apply': {
+    text: 'F10: the voter marks the keys of an entry in the page only after it has applied the entry',
+    symptom: STALE_READ,
+    install: switchOn('publishAfterApply'),
+    ...SINGLE,
+  },
+  'page-never-lapses': {
+    text: 'F9: the page of a killed voter serves reads forever',
+    symptom: STALE_READ,
+    install: () =>
+      replace(native, 'machineRenewPage', (renew) => (id, untilMs) => renew(id, untilMs > 0 ? NEVER_MS : 0)),
+    scenario: SCENARIOS.pausedThroughPromotion,
+  },
+  'page-follows-long-lease': {
+    text: 'F9: the page of a resting voter stays alive for as long as its long lease',
+    symptom: /lease exclusivity: .* commit page/,
+    install: () => replaceGetter(Raft.prototype, 'ordinaryLeaseMs', () => NEVER_MS),
+    scenario: SCENARIOS.pausedThroughPromotion,
+  },
+  'page-outlasts-lease': {
+    text: 'F9: the page stays alive while the voter has no lease',
+    symptom: /length of a commit page/,
+    install: () =>
+      replace(CommitPageDriver.prototype, 'renew', (original) => {
+        return function (this: CommitPageDriver) {
+          original.call(this, NEVER_MS);
+        };
+      }),
+    ...SINGLE,
+  },
+  'page-before-no-op': {
+    text: "F9: a page is opened, alive and attached to before the term's no-op entry is applied",
+    symptom: STALE_READ,
+    install: () =>
+      together(
+        replaceGetter(CommitPageDriver.prototype, 'mayOpen', () => true),
+        replaceGetter(CommitPageDriver.prototype, 'obstacle', () => undefined),
+        replace(native, 'machineRenewPage', (renew) => (id, untilMs) => renew(id, untilMs || NEVER_MS)),
+      ),
+    scenario: SCENARIOS.restartPastStandby,
+  },
+  'page-without-bound': {
+    text: 'F9: a new page does not mark all keys up to the commit index',
+    symptom: STALE_READ,
+    install: () =>
+      replace(native, 'machineOpenPage', (open) => (id, name, _, isShared) => open(id, name, 0, isShared)),
+    scenario: SCENARIOS.writeBeforePage,
+  },
+  'page-survives-driver': {
+    text: 'F9: close() and a handover leave the page open and alive',
+    symptom: /lease exclusivity: .* commit page/,
+    install: () =>
+      during(ShardDriver.prototype, 'suspend', () =>
+        together(
+          replace(CommitPageDriver.prototype, 'renew', () => () => {}),
+          replace(VirtualStateMachine.prototype, 'dropPage', (original) => {
+            return function (this: VirtualStateMachine) {
+              if (this.isAttached) original.call(this);
+            };
+          }),
+        ),
+      ),
+    scenario: SCENARIOS.closeBesideStandby,
+  },
+  'page-survives-second-voter': {
+    text: 'F9: the page stays open when a second voter is appended',
+    symptom: /commit page of a sole voter/,
+    install: () =>
+      during(CommitPageDriver.prototype, 'check', () =>
+        replaceGetter(Raft.prototype, 'hasSoleVoter', () => true),
+      ),
+    flavour: 'growingSharedDirectory',
+  },
+  'page-keeps-read-lease': {
+    text: 'F9: an attached standby continues to request a read lease, so commits wait for it',
+    symptom: /no read lease beside a commit page/,
+    install: () =>
+      replace(ReadLeaseDriver.prototype, 'beforeHeartbeat', (original) => {
+        return function (this: ReadLeaseDriver, now) {
+          original.call(this, now, false);
+        };
+      }),
+    ...SINGLE,
+  },
+} as const satisfies Readonly<Record<string, Defect>>;
