@@ -184,6 +184,8 @@ export interface EncodedExecutor {
   batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
   /** See {@link Executor.findsNothing}. `mayHaveWrites`: whether a pending write can belong to the same connection. */
   findsNothing?(request: Request, keys: readonly Argument[], mayHaveWrites: boolean): boolean;
+  /** With a log: see {@link NativeHandle.announceWrites}. */
+  announceWrites?(argv: readonly Argument[], input: Buffer): boolean;
   /** With a log: whether it would refuse this command or transaction now, because of full disks. */
   refuses?(requests: readonly Request[]): boolean;
   /** With a log: calls `read` after a read barrier, with a reader that needs no lease. */

@@ -189,7 +189,7 @@ export interface NativeLogCaller {
   /** F8: requests the outcome `reply` when reads from before the time `at` may run, or else `gone`. */
   waitAsLeaseholder(shard: number, id: number, at: number): void;
   /** F12: whether a read of this process has found an intent whose write it has not applied yet. */
-  awaitsIntent(shard: number): boolean;
+  awaitsIntent(shard: number, now: number): boolean;
   /** Wakes the shard worker, unless it has already taken the requests. */
   wake(): void;
   /** Copies blocks of replies to `into`, and returns their size. Returns a larger block itself. */

@@ -26,7 +26,7 @@ export interface PipelineFunctions {
   /** Counts as a read for which each shard needs a lease. Returns whether every readable shard has one now. */
   asksForLease(): boolean;
   /**
-   * With a commit page, stores the intents of `argv` and of the requests at the start of `input`, without sending them
+   * With a commit page, stores the intents of `argv` and of the requests in the first 64 KiB of `input`, without sending them
    * (rule F12). Returns whether there were any.
    */
   announceWrites(argv: readonly Argument[], input: Buffer): boolean;

@@ -67,7 +67,7 @@ export interface ShardStatus extends ShardPlacement {
    * memory without read leases, so no write waits for them. Needs Linux, and a store with one voter.
    */
   readonly hasCommitPage: boolean;
-  /** On a standby without a commit page: the reason. It uses read leases instead, which are as consistent but slower. */
+  /** On a standby without a commit page: the reason. Its reads are as consistent, but need a read lease or a round trip. */
   readonly whyNoCommitPage?: string;
   /** Whether this peer has caught up since it started. With `copies`, also true for shards it does not need to host. */
   readonly isReady: boolean;

@@ -24,11 +24,6 @@ export class VirtualMailbox extends Mailbox {
     super.submit(...request);
   }
 
-  override awaitsIntent(shard: number): boolean {
-    if (this.#process.hasCommitPage(shard)) this.#process.machines[shard]?.setClock(this.#process.now);
-    return super.awaitsIntent(shard);
-  }
-
   protected override wake(): void {
     this.#process.after(0, 'io', () => this.#process.worker.logDriver.wake());
   }

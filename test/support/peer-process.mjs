@@ -99,6 +99,17 @@ const answers = {
     waits.set(name, redis.call(...argv));
     await new Promise(setImmediate);
   },
+  // One connection's write waits behind its read of a key in flight, while another connection reads the written key.
+  async crossConnections() {
+    const { createRedis } = await import('holdfast/ioredis');
+    const [a, b] = [createRedis(store), createRedis(store)];
+    await Promise.all([a.ping(), b.ping()]);
+    const beganMs = performance.now();
+    await Promise.all([store.set('x', '1'), a.get('x'), a.set('y', '1'), b.get('y')]);
+    const ms = performance.now() - beganMs;
+    await Promise.all([a.quit(), b.quit()]);
+    return ms;
+  },
   respPort: () => store.respAddress.port,
   status: () => store.status(),
   readCounts: async () => (await store.metrics()).cluster.shards.map(({ reads }) => reads),

@@ -117,9 +117,20 @@ pub struct PageRequest {
 /// Connects to the socket at `path`.
 #[napi(catch_unwind)]
 pub fn commit_pages_request(path: String) -> Result<PageRequest, Refused> {
+    let explained = |error: io::Error| match error.kind() {
+        // A killed process leaves its socket behind, and an earlier release does not remove it.
+        io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
+            io::Error::other("the active process does not offer it, and may run another release")
+        }
+        _ => error,
+    };
     Ok(PageRequest {
         sent_ns: machine_ns().map_err(refused)?,
-        receiver: Some(MemoryReceiver::connect(&path).map_err(refused)?),
+        receiver: Some(
+            MemoryReceiver::connect(&path)
+                .map_err(explained)
+                .map_err(refused)?,
+        ),
     })
 }
 

@@ -40,7 +40,7 @@ pub struct MachineState {
     has_demand: AtomicBool,
     /// Only a process that has held a read lease needs their memory.
     dirty_keys: OnceLock<Box<DirtyKeys>>,
-    /// The commit page that this process has opened or attached to. The lock is only held to copy or replace the `Arc`.
+    /// The commit page that this process has opened or attached to. Nothing waits for long under its lock.
     page: RwLock<Option<Arc<PageView>>>,
     /// Spares all other processes the lock of `page`.
     has_page: AtomicBool,
@@ -138,13 +138,14 @@ impl MachineState {
     ) -> Option<ReadProof> {
         let now_ns = self.now_ns();
         let is_leader = self.lease_valid(now_ns);
-        let Some(page) = self.page() else {
-            return match is_leader {
-                true => Some(ReadProof::LeaderLease),
-                false => {
-                    (self.read_lease_allows(keyspace, now_ns, asks, keys)).then_some(ReadProof::ReadLease)
-                }
-            };
+        // Unlike `MachineState::page`, this spares each read the atomic operations of an `Arc`.
+        let locked = self.has_page.load(Ordering::Acquire).then(|| self.page.read());
+        let Some(page) = locked.as_deref().and_then(Option::as_ref) else {
+            if is_leader {
+                return Some(ReadProof::LeaderLease);
+            }
+            let is_allowed = self.read_lease_allows(keyspace, now_ns, asks, keys);
+            return is_allowed.then_some(ReadProof::ReadLease);
         };
         let (keys, applied) = (keys(), self.applied());
         let keys = keys.as_ref().map(K::as_ref);
@@ -157,7 +158,8 @@ impl MachineState {
         if asks {
             self.note_demand();
         }
-        (page.allows(keyspace, now_ns, applied, keys)).then_some(ReadProof::CommitPage)
+        let is_allowed = page.allows(keyspace, now_ns, applied, keys);
+        is_allowed.then_some(ReadProof::CommitPage)
     }
 
     /// Whether the read lease allows a read at `now_ns` (rule F4). With `asks`, the read also requests or renews it.

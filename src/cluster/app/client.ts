@@ -193,6 +193,11 @@ export class ShardClient {
     return asksLeader ? this.#barriers.addForLeader() : this.#barriers.add();
   }
 
+  /** See {@link ReadBarriers.flush}. */
+  flushBarrier(): void {
+    this.#barriers.flush();
+  }
+
   /** Handles a message from the shard worker. Returns true if it was a reply, which needs no further handling. */
   receive(message: FromWorker): boolean {
     if (message.type === 'abandoned') this.abandoned(message.abandoned);

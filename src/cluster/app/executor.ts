@@ -358,6 +358,14 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     return findsNothing(this.#deps, request, keys, mayHaveWrites);
   }
 
+  announceWrites(argv: readonly Argument[], input: Buffer): boolean {
+    if (!this.handle.announceWrites(argv, input)) return false;
+    // These writes may wait for a read whose barrier is not sent yet. If a read of their keys joined that barrier, it
+    // would wait for them in turn.
+    for (const client of this.#deps.clients) client.flushBarrier();
+    return true;
+  }
+
   batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined {
     return this.#deps.clients[shard]?.batch(batch, encodeReplyAs(encoding), this.isPatient);
   }

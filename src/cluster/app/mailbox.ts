@@ -76,7 +76,7 @@ export class Mailbox implements Channel {
   }
 
   awaitsIntent(shard: ShardId): boolean {
-    return this.#native.awaitsIntent(shard);
+    return this.#native.awaitsIntent(shard, this.now());
   }
 
   now(): Milliseconds {

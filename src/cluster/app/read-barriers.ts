@@ -60,6 +60,11 @@ export class ReadBarriers {
     return barrier.promise;
   }
 
+  /** Sends the next barrier immediately, so that it waits for no intent that a read finds from now on. */
+  flush(): void {
+    this.#send();
+  }
+
   /**
    * Called on `close()`. The worker waits only for read barriers that were sent to the leader, not for those under a
    * read lease, so send the newest one to the leader. Its completion also completes all older barriers.

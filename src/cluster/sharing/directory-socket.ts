@@ -196,9 +196,7 @@ class SocketRoute implements DirectorySocket {
 
   requestPages(): PageRequest {
     if (!isLinux) throw new HoldfastError('IO', 'only Linux can share it');
-    const path = this.#socket.pagesPath;
-    if (existsSync(path)) return native.commitPagesRequest(path);
-    throw new HoldfastError('IO', 'the active process has no socket for it, and may run another release');
+    return native.commitPagesRequest(this.#socket.pagesPath);
   }
 
   /** Rereads the identity: a repair changes the member's id (rule C10), and a store without peers can be renamed. */

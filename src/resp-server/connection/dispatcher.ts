@@ -60,6 +60,10 @@ const CONTROLS: ReadonlyMap<string, number> = new Map(
 /** The first words of HTTP requests. As in Redis, they end the connection, so that web pages cannot send commands. */
 const HTTP_WORDS = ['POST', 'HOST:'];
 
+const NO_INPUT = Buffer.alloc(0);
+/** How many commands of a waiting transaction get intents, so that a long one does not block the event loop. */
+const ANNOUNCED_MAX = 256;
+
 /** What a subclass can replace. */
 interface Parts {
   readonly budget: ReplyBudget;
@@ -176,8 +180,21 @@ export class Dispatcher {
    * so one user's login can wait for the sync of another user's write, while the browser already follows its redirect.
    */
   announceWrites(argv: readonly Buffer[], input: Buffer): void {
-    if (this.logRequests + this.barrierReads === 0 || this.isAnonymous) return;
-    if (this.#executor.handle.announceWrites(argv, input)) this.#hasAnnouncedWrites = true;
+    // A write that is going to be refused would delay the readers of its key until the intent lapses.
+    if (this.logRequests + this.barrierReads === 0 || !this.#passesGates || this.#executor.refuses?.([]))
+      return;
+    if (this.#queue !== undefined && nameOf(argv[0]) === 'EXEC')
+      for (const queued of this.#queue.argvs.slice(0, ANNOUNCED_MAX)) this.#announce(queued, NO_INPUT);
+    this.#announce(argv, input);
+  }
+
+  #announce(argv: readonly Buffer[], input: Buffer): void {
+    if (this.#executor.announceWrites?.(argv, input)) this.#hasAnnouncedWrites = true;
+  }
+
+  /** Whether the client's requests need no checks that only {@link dispatch} makes, such as that of their permissions. */
+  get #passesGates(): boolean {
+    return GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.client, this.server));
   }
 
   /** Called when all requests of the input have started. */
@@ -199,7 +216,7 @@ export class Dispatcher {
     const isWaiting = this.#blocked !== undefined || this.#exclusive;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
     if (this.#overdueReply !== undefined || (this.barrierReads > 0 && this.awaitsLease)) return undefined;
-    if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.client, this.server))) return undefined;
+    if (!this.#passesGates) return undefined;
     const pipeline = this.#pipelines.start(input, start, {
       inLog: this.logRequests,
       atBarrier: this.barrierReads,

@@ -200,6 +200,11 @@ function addLog(shard: ShardMetrics, add: Add): void {
   add('shard_unapplied_entries', 'Committed log entries waiting to be applied.', commit - applied);
   add('shard_log_bytes', 'Size of the log after the last snapshot.', shard.logBytes);
   add('shard_read_lease', 'Whether this follower holds a read lease.', shard.hasReadLease);
+  add(
+    'shard_commit_page',
+    'Whether this process shares a commit page in its directory.',
+    shard.hasCommitPage,
+  );
 }
 
 function addShard(shard: ShardMetrics, add: Add): void {

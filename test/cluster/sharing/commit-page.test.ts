@@ -174,8 +174,10 @@ describe.runIf(has('Linux'))('a commit page', () => {
   });
 });
 
+type Three = [PeerProcess, PeerProcess, PeerProcess];
+
 /** Starts an active process whose syncs take 30 ms longer, and two standbys. All have an ioredis client. */
-async function withSlowSyncs(workers: Workers, folder: string): Promise<PeerProcess[]> {
+async function withSlowSyncs(workers: Workers, folder: string): Promise<Three> {
   const [library, faults] = [join(folder, 'faulty-system.so'), join(folder, 'faults')];
   buildFaultLibrary(library);
   writeFileSync(faults, Int32Array.of(0, 0));
@@ -185,7 +187,7 @@ async function withSlowSyncs(workers: Workers, folder: string): Promise<PeerProc
   for (const standby of standbys) await untilReadsPage(standby);
   // Truncating the file would end the process, which has mapped it.
   writeFileSync(faults, Int32Array.of(30), { flag: 'r+' });
-  return [active, ...standbys];
+  return [active, ...standbys] as Three;
 }
 
 describe.runIf(has('Linux'))('a write intent', () => {
@@ -218,10 +220,36 @@ describe.runIf(has('Linux'))('a write intent', () => {
     }
   });
 
+  test('is stored for a transaction whose EXEC waits behind a read', async () => {
+    using folder = temporaryDirectory();
+    await using workers = new Workers();
+    const [active, writer, reader] = await withSlowSyncs(workers, folder.path);
+    for (let round = 0; round < 5; round++) {
+      await active.ask('beginThroughIoredis', 'hot', 'INCR', 'hot');
+      for (const argv of [['GET', 'hot'], ['MULTI'], ['SET', `key:${round}`, 'new']])
+        await writer.ask('beginThroughIoredis', 'earlier', ...argv);
+      const beganMs = performance.now();
+      await writer.ask('beginThroughIoredis', 'exec', 'EXEC');
+      const value = await reader.ask('throughIoredis', 'GET', `key:${round}`);
+      if (performance.now() - beganMs < INTENT_MS) expect(value).toBe('new');
+      await writer.ask('outcome', 'exec');
+    }
+  });
+
+  test('does not make two connections of one process wait for each other', async () => {
+    await using workers = new Workers();
+    const active = await workers.start();
+    await untilReadsPage(await workers.start());
+    const durations: number[] = [];
+    for (let round = 0; round < 10; round++) durations.push(await active.ask<number>('crossConnections'));
+    // A cycle lasts until an intent lapses. It needs no luck, whereas a stall rarely hits most rounds.
+    expect(durations.filter((ms) => ms >= INTENT_MS - 5).length).toBeLessThan(durations.length / 2);
+  });
+
   test('does not hold up the read behind which its write is waiting', async () => {
     using folder = temporaryDirectory();
     await using workers = new Workers();
-    const [active] = (await withSlowSyncs(workers, folder.path)) as [PeerProcess];
+    const [active] = await withSlowSyncs(workers, folder.path);
     const barriers = async () => (await readCounts(active))[0]?.barrier ?? 0;
     const before = await barriers();
     const rounds = 10;

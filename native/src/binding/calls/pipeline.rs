@@ -465,6 +465,7 @@ fn announce_writes(call: &Call<'_, 2>) -> Outcome {
     // SAFETY: the type matches. The array is private to this thread, and the call runs no JavaScript.
     let mut rest =
         unsafe { elements::<u8>(call.env, call.args[1], TypedarrayType::uint8_array) }.unwrap_or_default();
+    rest = &rest[..rest.len().min(BYTES_MAX)];
     while let Ok(Progress::Done(argv, length)) = parse_request(rest) {
         has_any |= announce(argv);
         rest = &rest[length..];

@@ -1,9 +1,10 @@
 //! The end of the mailbox in a thread that sends requests.
 
 use super::super::runtime::guard::{Refused, finalize, guarded};
-use super::super::state_machine::encoded;
+use super::super::state_machine::{NS_PER_MS, encoded};
 use super::{listen, mailbox_of};
 use crate::heap;
+use crate::keyspace::Intent;
 use crate::keyspace::registry::{self, Registered};
 use crate::log::{Call, Mailbox, ReadWait, Submission};
 use crate::state_machine::add_intents;
@@ -44,6 +45,14 @@ pub fn log_caller_open(machines: Vec<u32>, caller: u32) -> Result<LogCaller, Ref
 impl LogCaller {
     fn registered(&self, shard: u32) -> Option<Arc<Registered>> {
         registry::get(*self.machines.get(shard as usize)?)
+    }
+
+    fn awaited_intents(&self, shard: u32, now: f64) -> Vec<Intent> {
+        let of_page = |shard: Arc<Registered>| {
+            let page = shard.machine.page()?;
+            Some(page.awaited_intents((now * NS_PER_MS) as u64, shard.machine.applied()))
+        };
+        self.registered(shard).and_then(of_page).unwrap_or_default()
     }
 }
 
@@ -92,26 +101,19 @@ impl LogCaller {
     /// See [`ReadWait`].
     #[napi(catch_unwind)]
     pub fn wait_as_leaseholder(&self, shard: u32, id: f64, at: f64) {
-        let (shard, caller, id) = (shard as u16, self.caller, id as u64);
         self.mailbox.requests.add([Call::Read(ReadWait {
-            shard,
-            caller,
-            id,
+            shard: shard as u16,
+            caller: self.caller,
+            id: id as u64,
             at,
+            intents: self.awaited_intents(shard, at),
         })]);
     }
 
     /// Whether a read of this process has found an intent whose write it has not applied yet (rule F12).
     #[napi(catch_unwind)]
-    pub fn awaits_intent(&self, shard: u32) -> bool {
-        self.registered(shard).is_some_and(|shard| {
-            let (page, machine) = (shard.machine.page(), &shard.machine);
-            page.is_some_and(|page| {
-                !page
-                    .awaited_intents(machine.now_ns(), machine.applied())
-                    .is_empty()
-            })
-        })
+    pub fn awaits_intent(&self, shard: u32, now: f64) -> bool {
+        !self.awaited_intents(shard, now).is_empty()
     }
 
     /// Wakes the shard worker, unless it has already taken the requests.

@@ -18,7 +18,7 @@ const WAIT_MS_MAX: Ms = 10.0;
 const NS_PER_MS: f64 = 1e6;
 
 /// A group of reads from one thread, waiting for entries to be applied.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub struct ReadWait {
     /// The number of the shard.
     pub shard: u16,
@@ -30,6 +30,9 @@ pub struct ReadWait {
     /// The monotonic time, read by the caller after the last of the reads began. The worker's own time would not do:
     /// the worker can pause after reading the clock, and then pick up a read that began after the lease expired.
     pub at: Ms,
+    /// The intents that reads had found by then. Later ones must not count: their write may be waiting in its
+    /// connection for these very reads.
+    pub intents: Vec<Intent>,
 }
 
 /// The wait for writes that some process of the directory has sent (rule F12).
@@ -44,9 +47,8 @@ struct IntentWait {
 }
 
 impl IntentWait {
-    fn new(page: Arc<PageView>, now: Ms, applied: Index) -> Option<IntentWait> {
+    fn new(page: Arc<PageView>, intents: Vec<Intent>, now: Ms) -> Option<IntentWait> {
         let now_ns = (now * NS_PER_MS) as u64;
-        let intents = page.awaited_intents(now_ns, applied);
         let lapses_at_ns = intents.iter().map(|intent| page.lapses_at_ns(*intent)).max()?;
         Some(IntentWait {
             // The time is from another process, whose clock may have been tampered with.
@@ -91,13 +93,14 @@ pub struct WaitingReads {
 }
 
 impl WaitingReads {
-    pub fn add(&mut self, now: Ms, read: ReadWait, entries: &Entries, page: Option<Arc<PageView>>) {
+    pub fn add(&mut self, now: Ms, mut read: ReadWait, entries: &Entries, page: Option<Arc<PageView>>) {
         let of_page = |page: &Arc<PageView>| page.read_index((read.at * NS_PER_MS) as u64);
         let of_lease = || (read.at < self.lease_until).then(|| self.bound.max(entries.last_index()));
         let index = page.as_ref().and_then(of_page).or_else(of_lease);
+        let intents = std::mem::take(&mut read.intents);
         let waiting = Waiting {
             read,
-            intent: page.and_then(|page| IntentWait::new(page, now, entries.applied())),
+            intent: page.and_then(|page| IntentWait::new(page, intents, now)),
             index: index.unwrap_or(Index::MAX),
             deadline: index.map_or(now, |_| now + WAIT_MS_MAX),
         };
