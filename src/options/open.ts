@@ -187,8 +187,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /**
    * Lets this process serve linearizable reads from local memory while it is a follower. It holds a read lease while it
    * is reading, and every write waits for the leaseholder. If the leaseholder crashes, writes pause once for about 0.1
-   * s. A standby on Linux uses the commit page instead. If false, every read checks with the leader first. Default: true,
-   * or false for a replica.
+   * s. A standby on Linux uses the commit page instead of a read lease. If false, every read checks with the leader first.
+   * Default: true, or false for a replica.
    */
   readLeases?: boolean | undefined;
   /**

@@ -539,13 +539,14 @@ export class Dispatcher {
       if (writes) return Promise.resolve(start('log')).catch(encode.failure);
       if (this.logRequests > 0) return undefined;
     }
+    const keepsOrder = requests[0]?.keepsOrder === true;
     if (writes ? this.barrierReads > 0 : this.awaitsLease) return undefined;
+    if (keepsOrder && this.barrierReads > 0) return undefined;
     if (!this.#order.admits(requests)) return undefined;
     const strategy = this.logRequests > 0 ? 'log' : this.barrierReads > 0 ? 'barrier' : 'quickest';
     const reply = start(strategy);
     if (!(reply instanceof Promise)) return reply;
     this.#order.add(requests);
-    const keepsOrder = strategy === 'quickest' && requests[0]?.keepsOrder === true;
     return this.#counted(reply, writes || keepsOrder || strategy === 'log');
   }
 

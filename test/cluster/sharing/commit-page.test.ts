@@ -237,12 +237,12 @@ describe.runIf(has('Linux'))('a write intent', () => {
   });
 
   test('does not make two connections of one process wait for each other', async () => {
-    await using workers = new Workers();
+    await using workers = new Workers({ fsync: 'everysec' });
     const active = await workers.start();
     await untilReadsPage(await workers.start());
     const durations: number[] = [];
     for (let round = 0; round < 10; round++) durations.push(await active.ask<number>('crossConnections'));
-    // A cycle lasts until an intent lapses. It needs no luck, whereas a stall rarely hits most rounds.
+    // A cycle lasts until an intent lapses, and would occur in most rounds. A stall of that length hits few of them.
     expect(durations.filter((ms) => ms >= INTENT_MS - 5).length).toBeLessThan(durations.length / 2);
   });
 
