@@ -6,8 +6,8 @@ export interface ReadCounts {
   readonly leaderLease: number;
   /** This process was a follower, and held a read lease. */
   readonly readLease: number;
-  /** This process was a standby, and read through the commit page of its directory's active process. */
-  readonly commitPage: number;
+  /** This process was a standby, and read through a commit page. Missing for a process whose release has none. */
+  readonly commitPage?: number;
   /** The read had waited for a round trip to the leader, or from the leader to a majority. */
   readonly barrier: number;
 }
@@ -40,7 +40,7 @@ export interface NativeReadLease {
   /** Returns whether a read has needed a read lease since the last call. */
   machineTakeDemand(id: number): boolean;
   /** Returns the number of reads since the state machine was created. */
-  machineReads(id: number): ReadCounts;
+  machineReads(id: number): Required<ReadCounts>;
   /**
    * Opens a commit page in which all keys are dirty up to `commit`. Without `isShared`, only this process can attach.
    * Throws `IO`.

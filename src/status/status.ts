@@ -64,9 +64,10 @@ export interface ShardStatus extends ShardPlacement {
   readonly hasReadLease: boolean;
   /**
    * Whether this process shares a commit page with the other processes of its directory. The standbys then read from
-   * memory without read leases, so no write waits for them. Needs Linux, and a store with one voter.
+   * memory without read leases, so no write waits for them. Needs Linux, and a store with one voter. Missing in the
+   * status of a process whose release has no commit page.
    */
-  readonly hasCommitPage: boolean;
+  readonly hasCommitPage?: boolean;
   /** On a standby without a commit page: the reason. Its reads are as consistent, but need a read lease or a round trip. */
   readonly whyNoCommitPage?: string;
   /** Whether this peer has caught up since it started. With `copies`, also true for shards it does not need to host. */

@@ -87,7 +87,7 @@ export class Holdfast implements System {
   }
 
   #sumOf(kind: keyof ReadCounts): number {
-    return [...this.#reads.values()].flat().reduce((sum, counts) => sum + counts[kind], 0);
+    return [...this.#reads.values()].flat().reduce((sum, counts) => sum + (counts[kind] ?? 0), 0);
   }
 
   async #countReads(): Promise<void> {

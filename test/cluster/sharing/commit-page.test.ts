@@ -22,7 +22,7 @@ const PATIENT = { timeout: 60_000, interval: 20 } as const;
 const INTENT_MS = 100;
 
 const shardsOf = async (worker: PeerProcess) => (await worker.ask<StoreStatus>('status')).shards;
-const readCounts = (worker: PeerProcess) => worker.ask<ReadCounts[]>('readCounts');
+const readCounts = (worker: PeerProcess) => worker.ask<Required<ReadCounts>[]>('readCounts');
 const pagesSocket = ({ dir }: Workers) => join(dir, 'processes', 'pages');
 
 /** Waits without reading, because a read could obtain a read lease. */

@@ -62,7 +62,7 @@ export const STRING_FIELDS = {
     'address addresses by connectedVoters copies from givenUp host leader localAddress name peer placement process reachedAt rows to voters without writer zone',
   chosenByUsers: 'archive channels commands path pattern user',
   onlyDisplayed:
-    'command damage detail error failure line lost message option optionDifferences page progress reason title waitsFor warning',
+    'command damage detail error failure line lost message option optionDifferences page progress reason title waitsFor warning whyNoCommitPage',
 };
 
 export type JsonSample = readonly [format: string, value: unknown];
