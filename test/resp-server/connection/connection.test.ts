@@ -27,6 +27,8 @@ function setUp(...replies: readonly Dispatched[]) {
   const dispatcher = {
     dispatch,
     startPipeline() {},
+    announceWrites() {},
+    inputStarted() {},
     leave() {},
     waits: new Waits(),
     stall: new StallWatch({}),
