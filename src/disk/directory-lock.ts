@@ -69,6 +69,8 @@ export class DirectoryLock {
   #asked: { readonly note: string; readonly atMs: number } | undefined;
   /** The last process whose name has replaced ours in the lock file. */
   #intruder: { readonly name: string; readonly atMs: number } | undefined;
+  /** Whether the last check found the lock file empty. */
+  #wasEmpty = false;
 
   private constructor(dir: string) {
     this.#directory = openFile(dir, dir, () => openSync(dir, 'r'));
@@ -189,7 +191,12 @@ export class DirectoryLock {
     // This fails if a waiting process has locked the new file first. The open log still keeps that process out.
     if (this.#reopenDeletedFile()) native.lockFile(this.#file.fd);
     const note = readNote(this.#file.path);
+    const hasJustEmptied = note === '' && !this.#wasEmpty;
+    this.#wasEmpty = note === '';
     if (note === this.#note) return;
+    // The intruder may be in the middle of rewriting the file. If we overwrote that, it would be the first to see a name
+    // twice, and would stop although it has the newer writes.
+    if (hasJustEmptied && this.#recentIntruder !== undefined) return;
     this.#checkIntruder(note);
     this.#writeNote();
   }
@@ -201,10 +208,14 @@ export class DirectoryLock {
   #checkIntruder(note: string): void {
     const name = nameIn(note);
     if (name === undefined || name === this.#name) return;
-    const atMs = native.awakeMs();
-    if (name === this.#intruder?.name && atMs - this.#intruder.atMs < ANSWER_MS)
-      this.secondWriter = lockNotShared(this.#directory.path, note);
-    this.#intruder = { name, atMs };
+    if (name === this.#recentIntruder) this.secondWriter = lockNotShared(this.#directory.path, note);
+    this.#intruder = { name, atMs: native.awakeMs() };
+  }
+
+  /** The other name in the lock file that this process has just overwritten, if any. */
+  get #recentIntruder(): string | undefined {
+    const intruder = this.#intruder;
+    return intruder && native.awakeMs() - intruder.atMs < ANSWER_MS ? intruder.name : undefined;
   }
 
   /** Returns whether a new file was opened. After an error, the old one stays, and the other two parts of the lock decide. */

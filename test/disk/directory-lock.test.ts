@@ -24,6 +24,21 @@ describe('the directory lock', { timeout: 20_000 }, () => {
     DirectoryLock.acquire(dir).release();
   });
 
+  it('lets an intruder finish rewriting the file, but restores a file that stays empty', () => {
+    const dir = emptyDirectory();
+    const lock = DirectoryLock.acquire(dir);
+    const path = join(dir, 'lock');
+    const own = readFileSync(path, 'utf8');
+    const restored = (note: string) => {
+      writeFileSync(path, note);
+      lock.restoreFile();
+      return readFileSync(path, 'utf8');
+    };
+    const notes = ['', 'process 1 on other\nstarted 1\n', '', ''].map(restored);
+    lock.release();
+    expect(notes).toEqual([own, own, '', own]);
+  });
+
   it('does not suggest openShared if another thread holds the lock', async () => {
     const dir = emptyDirectory();
     const lock = DirectoryLock.acquire(dir);

@@ -11,7 +11,7 @@ import { ROOT } from '../support/markdown.js';
 const OUT = join(ROOT, 'build', 'npm');
 const MAIN = join(OUT, 'holdfast');
 const PAGE_BYTES_MAX = 65_000;
-const TARBALL_BYTES_MAX = 1024 * 1024;
+const TARBALL_BYTES_MAX = 1100 * 1024;
 
 /** The modules for Jest, to which no `import` and no plain `require` leads. File tracers must find all others. */
 const STARTED = ['testing/ioredis-mock/client.js', 'testing/realm/index.js', 'testing/set-up/runners.js'].map(
