@@ -9,6 +9,11 @@ pub fn wall_ms() -> i64 {
     seconds * 1000 + nanoseconds / 1_000_000
 }
 
+/// Like [`boottime_ns`], in milliseconds with a fraction.
+pub fn boottime_ms() -> f64 {
+    boottime_ns() as f64 / 1e6
+}
+
 /// Like [`wall_ms`], with a fraction.
 pub fn exact_wall_ms() -> f64 {
     let (seconds, nanoseconds) = wall_time();

@@ -2,6 +2,7 @@
 
 use crate::sync::{Condvar, Mutex};
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Wakes the receiver of a [`Queue`].
@@ -62,26 +63,65 @@ impl<T> Queue<T> {
     }
 }
 
+/// Sockets that a thread waits for together with its [`Signal`].
+pub trait Sockets: Send + Sync {
+    /// Blocks for at most `timeout`, and returns whether a socket has had an event.
+    fn wait(&self, timeout: Duration) -> bool;
+
+    /// Ends the current or the next [`Sockets::wait`].
+    fn interrupt(&self);
+}
+
 /// Lets a thread without an event loop sleep until it has work. A signal that is raised before the wait is not lost.
 #[derive(Default)]
 pub struct Signal {
-    is_raised: Mutex<bool>,
+    state: Mutex<SignalState>,
     raised: Condvar,
+}
+
+#[derive(Default)]
+struct SignalState {
+    is_raised: bool,
+    sockets: Option<Arc<dyn Sockets>>,
+    /// Set while the thread waits for sockets, until the first [`Signal::raise`] interrupts it.
+    waiting_for: Option<Arc<dyn Sockets>>,
 }
 
 impl Signal {
     /// Ends the current or the next [`Signal::wait`].
     pub fn raise(&self) {
-        *self.is_raised.lock() = true;
-        self.raised.notify_one();
+        let mut state = self.state.lock();
+        state.is_raised = true;
+        let waiting_for = state.waiting_for.take();
+        drop(state);
+        match waiting_for {
+            Some(sockets) => sockets.interrupt(),
+            None => _ = self.raised.notify_one(),
+        }
     }
 
-    /// Blocks until the signal is raised or `timeout` has passed, and clears the signal.
-    pub fn wait(&self, timeout: Duration) {
-        let mut is_raised = self.is_raised.lock();
-        if !*is_raised {
-            self.raised.wait_for(&mut is_raised, timeout);
+    /// Makes [`Signal::wait`] also return for the events of `sockets`.
+    pub fn set_sockets(&self, sockets: Option<Arc<dyn Sockets>>) {
+        self.state.lock().sockets = sockets;
+        self.raise();
+    }
+
+    /// Blocks until the signal is raised or `timeout` has passed, and clears the signal. Returns whether a socket has had
+    /// an event. If the call does not block, those events remain for a later one.
+    pub fn wait(&self, timeout: Duration) -> bool {
+        let (mut state, mut has_event) = (self.state.lock(), false);
+        match state.sockets.clone() {
+            _ if state.is_raised || timeout.is_zero() => {}
+            None => _ = self.raised.wait_for(&mut state, timeout),
+            Some(sockets) => {
+                state.waiting_for = Some(sockets.clone());
+                drop(state);
+                has_event = sockets.wait(timeout);
+                state = self.state.lock();
+                state.waiting_for = None;
+            }
         }
-        *is_raised = false;
+        state.is_raised = false;
+        has_event
     }
 }

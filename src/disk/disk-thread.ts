@@ -48,13 +48,14 @@ export interface Running {
 }
 
 /**
- * The thread that writes the logs of all shards of a process. It runs while any log is open. It does not belong to the thread
+ * The thread that writes the logs of all shards of a process. It runs while any log is open, and for a lane. It does not belong to the thread
  * pool of libuv, which the application needs. A slow disk only delays acknowledgements.
  */
 export class DiskThread {
   protected readonly options: DiskThreadOptions;
   readonly #logs = new Map<number, LogWriter>();
   #running: Running | undefined;
+  #isKept = false;
   #lastId = 0;
   #waitsForResources = true;
   #shortage: Shortage | undefined;
@@ -85,6 +86,21 @@ export class DiskThread {
     this.#logs.set(id, writer);
     this.requested();
     return { writer, content: await writer.start(location, onError) };
+  }
+
+  get isRunning(): boolean {
+    return this.#running !== undefined;
+  }
+
+  /** Sets whether the thread runs even without a log, as a standby's lane needs (rule G13). Throws `IO`. */
+  keepRunning(isKept: boolean): void {
+    this.#isKept = isKept;
+    if (isKept) this.#running ??= this.start();
+    else this.#stopIfUnused();
+  }
+
+  #stopIfUnused(): void {
+    if (this.#logs.size === 0 && !this.#isKept) this.#stop();
   }
 
   /** The resource that a write is waiting for, if any. */
@@ -164,7 +180,7 @@ export class DiskThread {
       this.#abort(error as HoldfastError);
     }
     for (const event of events) this.#dispatch(event);
-    if (this.#logs.size === 0) this.#stop();
+    this.#stopIfUnused();
   }
 
   #dispatch(event: NativeDiskEvent): void {

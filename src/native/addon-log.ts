@@ -130,9 +130,17 @@ export interface NativeShardLog extends NativeLog {
   evictNext(key: string): void;
 }
 
+/** A connection that can become a lane (rule G13). */
+export interface NativeLaneSocket {
+  /** For a simulated socket: returns whether it would have woken the disk thread since the last call. */
+  takeEvent(): boolean;
+  /** Closes the connection, unless it has become a lane. */
+  close(): void;
+}
+
 /** The logs of all shards. After each {@link advance}, the driver takes all frames, executing shards and reports. */
 export interface NativeLogs {
-  /** Returns a descriptor that becomes readable when a caller has requests, or when the disk has finished writes. Throws `IO`. */
+  /** Returns a descriptor that becomes readable when the worker has to advance the logs. Throws `IO`. */
   listen(): number;
   /**
    * Adds a shard with an empty log. `fields` receives each `Field` after each call. `queue` receives its entries, terms and
@@ -165,6 +173,27 @@ export interface NativeLogs {
   nextReport(): number;
   /** Sends no entries or requests to these peers. */
   setCongested(peers: readonly number[]): void;
+  /**
+   * G11: lets native threads advance the logs, until any other method of them is called. Returns when the next call times
+   * out, or null if the logs cannot be lent now.
+   */
+  lend(isWallAccepted: boolean): number | null;
+  /** Ends a loan, and returns whether any entry was appended or applied during it. Throws the fault of a borrower. */
+  reclaim(): boolean;
+  /** For the simulator: whether wake-ups go to the disk thread. False once a borrower has handed the logs back. */
+  isLent(): boolean;
+  /** For the simulator: acts as a borrower, if the logs are lent. Returns when the disk thread has to call it again. */
+  advanceLent(now: number, wallMs: number, isApplyThread: boolean): number;
+  /** For the simulator: while set, calls leave the logs lent. Setting it refreshes the fields. */
+  setPeeking(isPeeking: boolean): void;
+  /** G13, on a voter: adds a lane, which counts once the standby has opened its end. Throws `IO`. */
+  acceptLane(socket: NativeLaneSocket): void;
+  /** On the standby `id`: adds the lane to `voter`. Throws `IO`. */
+  openLane(socket: NativeLaneSocket, id: number, voter: number): void;
+  /** Returns the number of peers that have a lane. A lane also closes by itself. */
+  laneCount(): number;
+  /** Closes the lane of `peer`, or else all lanes. The next {@link advance} resends what they may have lost. */
+  closeLanes(now: number, peer?: number): void;
   /** Frees all logs. Further calls throw `CLOSED`. */
   close(): void;
 }
@@ -201,5 +230,9 @@ export interface NativeLogCaller {
 export interface NativeReplicatedLog {
   /** With `isStepped`, the log leaves each entry to the driver and reads no real time, as a simulation needs it. */
   logsOpen(keyspace: number | undefined, isStepped: boolean): NativeLogs;
+  /** Returns a second descriptor for a connected Unix domain socket. Only Linux has lanes. Throws `IO`. */
+  laneSocketOf(descriptor: number): NativeLaneSocket;
+  /** For the simulator: returns both ends of a connection that buffers `capacity` bytes in each direction. */
+  laneSocketsSimulated(capacity: number): [NativeLaneSocket, NativeLaneSocket];
   logCallerOpen(keyspaces: readonly number[], caller: number): NativeLogCaller;
 }

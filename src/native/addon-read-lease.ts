@@ -1,5 +1,7 @@
 /** The native functions for read leases and commit pages. See `read_lease.rs` and `commit_page.rs` in `native/src/binding/`. */
 
+import type { NativeLaneSocket } from './addon-log.js';
+
 /** The linearizable reads of one shard in this process, by the reason why they could use its memory. */
 export interface ReadCounts {
   /** This process was the leader, and held its lease. */
@@ -26,6 +28,8 @@ export interface NativeCommitPages {
 export interface PageRequest {
   /** Returns null until the voter has replied. Throws `IO`. */
   receive(): NativeCommitPages | null;
+  /** Returns the connection for a lane, which outlives {@link close}. Throws `IO`. */
+  laneSocket(): NativeLaneSocket;
   close(): void;
 }
 

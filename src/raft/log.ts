@@ -6,10 +6,12 @@ import type { Entry, EntryId, EntryKind, LogIndex, Milliseconds, Term } from './
 /**
  * Wraps a shard's native log and tracks the configurations in it. Native code appends, commits and applies entries
  * without calling into TypeScript. The getters are still always current, because they read an array that native code
- * updates.
+ * updates, and because every access ends a loan of the log first (rule G11).
  */
 export class Log<Native extends NativeLog = NativeLog> {
-  readonly native: Native;
+  /** Ends the loan, if there is one. */
+  readonly reclaim: () => void;
+  readonly #native: Native;
   readonly #fields = new Float64Array(Object.keys(Field).length);
   #configurations: ConfigurationHistory;
   #conditions = 0;
@@ -18,12 +20,20 @@ export class Log<Native extends NativeLog = NativeLog> {
    * @param open - Creates an empty native log after the newest snapshot.
    * @param configuration - The configuration at that snapshot.
    */
-  constructor(open: (fields: Float64Array) => Native, configuration: Configuration) {
-    this.native = open(this.#fields);
+  constructor(open: (fields: Float64Array) => Native, configuration: Configuration, reclaim = () => {}) {
+    this.reclaim = reclaim;
+    this.#native = open(this.#fields);
     this.#configurations = new ConfigurationHistory(this.base.index, configuration);
   }
 
+  /** Must not be kept, because this getter ends a loan. */
+  get native(): Native {
+    this.reclaim();
+    return this.#native;
+  }
+
   get(field: Field): number {
+    this.reclaim();
     return this.#fields[field] as number;
   }
 

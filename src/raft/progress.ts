@@ -1,3 +1,4 @@
+import type { Log } from './log.js';
 import { FollowerField, Supply } from './native-log.js';
 import type { FollowerStatus, LogIndex, MemberId, Milliseconds } from './types.js';
 
@@ -15,6 +16,7 @@ const FAILED_SNAPSHOTS_MAX = 2;
  */
 export class Progress {
   readonly id: MemberId;
+  readonly #log: Pick<Log, 'reclaim'>;
   fields: Float64Array = new Float64Array(0);
   /** What the native log was last told it may send to this follower. */
   supply: number = Supply.nothing;
@@ -45,17 +47,23 @@ export class Progress {
   /** The number of snapshot transfers that have failed in a row. */
   failedSnapshots = 0;
 
-  constructor(id: MemberId) {
+  constructor(id: MemberId, log: Pick<Log, 'reclaim'>) {
     this.id = id;
+    this.#log = log;
+  }
+
+  #get(field: number): number | undefined {
+    this.#log.reclaim();
+    return this.fields[field];
   }
 
   /** The highest index that is durable on the follower. It never decreases (rule I4). */
   get match(): LogIndex {
-    return this.fields[FollowerField.match] ?? 0;
+    return this.#get(FollowerField.match) ?? 0;
   }
 
   get state(): FollowerStatus['state'] {
-    return STATES[this.fields[FollowerField.state] ?? 0] ?? 'probe';
+    return STATES[this.#get(FollowerField.state) ?? 0] ?? 'probe';
   }
 
   /** Whether the follower is receiving or loading a snapshot, and is expected to acknowledge entries afterwards. */
@@ -65,12 +73,12 @@ export class Progress {
 
   /** I4: whether the follower has lost entries that it had acknowledged. */
   get lostState(): boolean {
-    return this.fields[FollowerField.lostState] === 1;
+    return this.#get(FollowerField.lostState) === 1;
   }
 
   /** E8: the newest `sentAt` that the follower has acknowledged in this term, by any kind of reply. */
   get ackedAt(): Milliseconds {
-    return Math.max(this.#ackedAt, this.fields[FollowerField.ackedAt] ?? this.#ackedAt);
+    return Math.max(this.#ackedAt, this.#get(FollowerField.ackedAt) ?? this.#ackedAt);
   }
 
   acknowledged(sentAt: Milliseconds): void {
@@ -80,7 +88,7 @@ export class Progress {
   /** Returns whether the follower has replied to entries since the last call. */
   takeReplies(): boolean {
     const before = this.#replies;
-    this.#replies = this.fields[FollowerField.replies] ?? 0;
+    this.#replies = this.#get(FollowerField.replies) ?? 0;
     return this.#replies !== before;
   }
 

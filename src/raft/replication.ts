@@ -53,7 +53,7 @@ export class Replication {
     log.native.setVersion(versionOf(configuration));
     this.#voters = peers;
     this.#lease.setFollowers(ids.length);
-    this.#progress = new Map(ids.map((id) => [id, this.#progress.get(id) ?? new Progress(id)]));
+    this.#progress = new Map(ids.map((id) => [id, this.#progress.get(id) ?? new Progress(id, log)]));
     for (const [at, progress] of [...this.all].entries())
       progress.fields = fields.subarray(at * FOLLOWER_FIELDS);
   }

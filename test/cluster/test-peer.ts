@@ -173,6 +173,7 @@ export class TestPeer {
       {
         ...processPlatform,
         clock: this.clock,
+        lendsLogs: false,
         logs: (machine) => native.logsOpen(machine, true),
         machine: (id) => (id === this.machine.id ? this.machine : new SteppedMachine(id)),
         ...options.platform,

@@ -124,6 +124,9 @@ export class Pages {
         if (offer?.refusal !== '') throw new HoldfastError('IO', offer?.refusal ?? 'the socket has closed');
         return this.#watched(standby, offer.pages);
       },
+      laneSocket() {
+        throw new HoldfastError('IO', 'this schedule has no lanes');
+      },
       close() {
         isClosed = true;
         offer?.pages.close();

@@ -64,8 +64,7 @@ export class VirtualDiskThread extends DiskThread {
     return opened;
   }
 
-  /** Whether any log is open. */
-  get isRunning(): boolean {
+  override get isRunning(): boolean {
     return this.#native !== undefined;
   }
 

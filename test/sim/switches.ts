@@ -12,6 +12,7 @@ const SWITCHES = [
   'outcomeAfterGap',
   'baseKeepsConflict',
   'publishAfterApply',
+  'laneClosesSilently',
 ] as const;
 
 type BreakableAddon = typeof native & { logsBreak(rule: number | undefined): void };

@@ -47,6 +47,10 @@ impl Machine for State {
         Ok(Some(outcomes))
     }
 
+    fn collect(&mut self) -> Result<Option<Outcomes>, Fault> {
+        Ok(None)
+    }
+
     fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault> {
         mark_entry(&self.1.keyspace, self.1.machine.dirty_keys(), index, payload);
         Ok(())

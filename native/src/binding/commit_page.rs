@@ -1,5 +1,6 @@
 //! Opens, offers and attaches commit pages (rule F9). `src/native/addon-read-lease.ts` documents the functions.
 
+use super::log::{LaneSocket, lane_socket_of};
 use super::runtime::guard::{Refused, finalize};
 use super::state_machine::{IO, NS_PER_MS, registered};
 use crate::clock::boottime_ns;
@@ -163,7 +164,13 @@ impl PageRequest {
         self.try_receive().map_err(refused)
     }
 
-    /// Closes the connection.
+    /// Returns the connection for a lane, once the pages have arrived.
+    #[napi(catch_unwind)]
+    pub fn lane_socket(&self) -> Result<LaneSocket, Refused> {
+        lane_socket_of(self.receiver.as_ref().map_or(-1, MemoryReceiver::descriptor))
+    }
+
+    /// Closes the connection, unless it has become a lane.
     #[napi(catch_unwind)]
     pub fn close(&mut self) {
         self.receiver = None;

@@ -262,7 +262,7 @@ fn request_keys(env: napi_env, [args]: [napi_value; 1]) -> Outcome {
 /// The clock of leases, in milliseconds with a fraction.
 #[napi(js_name = "boottimeMs", catch_unwind)]
 pub fn boottime_ms() -> f64 {
-    clock::boottime_ns() as f64 / 1e6
+    clock::boottime_ms()
 }
 
 /// A clock that stops while the system is suspended, in milliseconds with a fraction.

@@ -3,6 +3,7 @@
 
 use super::calls::blocked_clients::socket_by_id;
 use super::collection_limits::{CollectionLimits, with_limits};
+use super::log::Loan;
 use super::memory_limit::{MemoryLimitOptions, limited};
 use super::partial;
 use super::runtime::env::{is_main_thread, thread_state};
@@ -25,7 +26,7 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock, Weak};
 use std::time::Duration;
 
 pub(super) const CLOSED: &str = "CLOSED";
@@ -53,6 +54,8 @@ pub(super) struct Shard {
     pub partial: partial::Extension,
     /// The queues of the callers. A store uses that of its first shard for all shards.
     pub mailbox: Arc<Mailbox>,
+    /// Likewise: the logs, for the disk thread.
+    pub loan: Mutex<Weak<Loan>>,
 }
 
 /// A thread that returns outcomes.
@@ -159,7 +162,17 @@ impl Shard {
             Ok(outcomes)
         });
         self.background.wait(wait);
+        self.collect()
+    }
+
+    /// Returns the outcomes of the entry on the apply thread, if it has finished.
+    pub fn collect(&self) -> Result<Option<Outcomes>, Refused> {
         self.background.take().transpose()
+    }
+
+    /// Runs `work` on the apply thread, after the entry that it is executing.
+    pub fn after_entry(&self, work: impl FnOnce() + Send + 'static) {
+        self.background.run(work);
     }
 
     /// See [`with_machine`].
@@ -227,6 +240,7 @@ pub fn machine_create(
         work: Mutex::default(),
         partial: partial::Extension::default(),
         mailbox: Arc::default(),
+        loan: Mutex::default(),
     };
     MACHINES.write().insert(id, Arc::new(shard));
     close_with_thread(&env, id);

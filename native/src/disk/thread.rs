@@ -1,8 +1,10 @@
-//! The thread that runs a [`Writer`]. It has no other work, because even a write to the page cache can block for seconds,
-//! and heartbeats must continue meanwhile (rule G4).
+//! The thread that runs a [`Writer`]. Even a write to the page cache can block for seconds, so it has no other work that
+//! must continue meanwhile, such as heartbeats (rule G4). Between its rounds, it advances lent logs (rule G11).
 
 use super::device::sync_thread;
 use super::{Event, Shared, SystemDevice, Task, Writer};
+use crate::number::reset_float_mode;
+use crate::state_machine::STACK_BYTES;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -12,6 +14,9 @@ use std::time::{Duration, Instant};
 /// How often a request is retried during a shortage.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
+/// How long the thread sleeps if it has no log to check.
+const REST_INTERVAL: Duration = Duration::from_secs(3600);
+
 /// A running disk thread. Dropping it closes the remaining logs, and blocks until the thread has exited.
 pub struct DiskThread {
     shared: Arc<Shared>,
@@ -20,12 +25,21 @@ pub struct DiskThread {
 
 impl DiskThread {
     /// Starts the thread. `tick_interval` is the time between two calls of [`Writer::tick`].
-    pub fn start(shared: Arc<Shared>, tick_interval: Duration) -> io::Result<DiskThread> {
+    ///
+    /// `advance_logs` is told whether a lane has woken the thread, and returns the longest time until its next call.
+    pub fn start(
+        shared: Arc<Shared>,
+        tick_interval: Duration,
+        advance_logs: impl Fn(bool) -> Duration + Send + 'static,
+    ) -> io::Result<DiskThread> {
         let own = shared.clone();
         let thread = thread::Builder::new()
             .name("holdfast-disk".into())
+            .stack_size(STACK_BYTES)
             .spawn(move || {
-                if catch_unwind(AssertUnwindSafe(|| run(&own, tick_interval))).is_err() {
+                // Lent logs run short scripts on this thread.
+                reset_float_mode();
+                if catch_unwind(AssertUnwindSafe(|| run(&own, tick_interval, advance_logs))).is_err() {
                     own.report(Event::Crashed);
                 }
             })?;
@@ -73,13 +87,16 @@ impl Drop for TaskThreads {
     }
 }
 
-fn run(shared: &Arc<Shared>, tick_interval: Duration) {
+fn run(shared: &Arc<Shared>, tick_interval: Duration, advance_logs: impl Fn(bool) -> Duration) {
     let (mut writer, device) = (Writer::new(shared.clone()), &mut SystemDevice);
     let (mut tick_at, mut retry_at) = (Instant::now() + tick_interval, Instant::now());
     let (mut threads, started_at) = (TaskThreads::default(), Instant::now());
+    let mut has_lane_event = false;
     while !writer.has_ended() {
         let has_worked = writer.write(device, started_at.elapsed().as_secs_f64() * 1e3);
         writer.settle(device);
+        let mut sleep = advance_logs(has_lane_event).min(REST_INTERVAL);
+        let advanced_at = Instant::now();
         writer.read();
         let now = Instant::now();
         if now >= tick_at {
@@ -93,13 +110,18 @@ fn run(shared: &Arc<Shared>, tick_interval: Duration) {
         if writer.is_waiting() && now >= retry_at {
             writer.allow_retry();
             retry_at = now + RETRY_INTERVAL;
-        } else if !has_worked && !writer.has_ended() {
-            let wake_at = if writer.is_waiting() {
-                retry_at.min(tick_at)
-            } else {
-                tick_at
-            };
-            shared.signal.wait(wake_at - now);
+            sleep = Duration::ZERO;
+        } else if has_worked || writer.has_ended() {
+            sleep = Duration::ZERO;
         }
+        let timers = [
+            writer.is_waiting().then_some(retry_at),
+            writer.has_logs().then_some(tick_at),
+        ];
+        let wake_at = timers
+            .into_iter()
+            .flatten()
+            .fold(advanced_at + sleep, Instant::min);
+        has_lane_event = shared.signal.wait(wake_at - now);
     }
 }

@@ -62,10 +62,11 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Creates the state for the logs that use `mailbox`.
-    pub fn new(mailbox: Arc<Mailbox>) -> Shared {
+    /// Creates the state for the logs that use `mailbox`. `signal` wakes the disk thread.
+    pub fn new(mailbox: Arc<Mailbox>, signal: Arc<Signal>) -> Shared {
         Shared {
             mailbox,
+            signal,
             ..Shared::default()
         }
     }
@@ -106,7 +107,7 @@ impl Shared {
         !self.fails_on_shortage.load(Ordering::Acquire)
     }
 
-    fn wake_worker(&self) {
+    fn wake_logs(&self) {
         self.mailbox.finished_writes.add([()]);
         self.mailbox.finished_writes.wake();
     }
@@ -145,14 +146,14 @@ impl Writer {
         }
     }
 
-    /// Reads the entries that the logs have asked for, and wakes the shard worker. Returns whether any read has finished.
+    /// Reads the entries that the logs have asked for, and notifies the logs. Returns whether any read has finished.
     pub fn read(&mut self) -> bool {
         let mut has_finished = false;
         for log in &mut self.logs {
             has_finished |= log.read();
         }
         if has_finished {
-            self.shared.wake_worker();
+            self.shared.wake_logs();
         }
         has_finished
     }
@@ -176,7 +177,7 @@ impl Writer {
         has_worked
     }
 
-    /// Syncs the writes that need it, acknowledges all writes, and wakes the shard worker.
+    /// Syncs the writes that need it, acknowledges all writes, and notifies the logs.
     pub fn settle(&mut self, device: &mut dyn Device) {
         self.sync(device);
         let mut has_finished = false;
@@ -184,7 +185,7 @@ impl Writer {
             has_finished |= log.acknowledge();
         }
         if has_finished {
-            self.shared.wake_worker();
+            self.shared.wake_logs();
         }
     }
 
@@ -211,6 +212,11 @@ impl Writer {
     /// Whether a request waits for a resource, so that [`Writer::allow_retry`] has to be called after a pause.
     pub fn is_waiting(&self) -> bool {
         self.shortage.is_some()
+    }
+
+    /// Whether any log is open. A standby runs the thread only for its lane.
+    pub fn has_logs(&self) -> bool {
+        !self.logs.is_empty()
     }
 
     /// Whether the driver has ended the writer, and all logs are closed.

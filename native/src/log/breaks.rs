@@ -15,6 +15,8 @@ pub(crate) enum Break {
     BaseKeepsConflict,
     /// The voter marks an entry in its commit page only in the step after it has applied it (violates rule F10).
     PublishAfterApply,
+    /// Nothing is resent when a lane closes (violates rule G13).
+    LaneClosesSilently,
 }
 
 #[cfg(feature = "breaks")]

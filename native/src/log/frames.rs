@@ -48,6 +48,11 @@ pub struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
+    /// Returns the size that the frame at the start of `bytes` claims to have, once that much of it has arrived.
+    pub fn length(bytes: &[u8]) -> Option<usize> {
+        Some(4 + u32::from_le_bytes(*bytes.first_chunk()?) as usize)
+    }
+
     /// Returns the frame at the start of `bytes`, and the bytes after it. Returns `None` if the frame is incomplete,
     /// corrupt or of another kind. The driver then decodes it and reports any error.
     pub fn split(bytes: &'a [u8]) -> Option<(Frame<'a>, &'a [u8])> {

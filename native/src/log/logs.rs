@@ -2,6 +2,7 @@
 //! wake-ups and system calls per event loop turn does not grow with the number of shards.
 
 use super::frames::Frame;
+use super::lanes::Lanes;
 use super::outbox::Outbox;
 use super::{
     Call, Entries, Fault, LONG_AGO, Machine, Mailbox, MemberId, Ms, NEVER, Options, ReadWait, ShardLog,
@@ -16,17 +17,18 @@ pub const AT_ONCE: Ms = LONG_AGO;
 /// The logs of one process.
 pub struct Logs<M> {
     /// Indexed by shard number. The driver may open the shards in any order.
-    shards: Vec<Option<ShardLog<M>>>,
+    pub(super) shards: Vec<Option<ShardLog<M>>>,
     /// Closed logs, by shard, kept until their client session and applied index move to the shard's reopened log.
     suspended: BTreeMap<u16, ShardLog<M>>,
     /// When each shard next needs a call of `ShardLog::step`.
-    step_at: Vec<Ms>,
+    pub(super) step_at: Vec<Ms>,
     /// The shard that the next [`Logs::advance`] starts with. Rotates, so that a busy shard cannot keep starving the
     /// same shards of time and outbox space (rule G3).
     first: usize,
     mailbox: Arc<Mailbox>,
     /// Scratch buffer, kept to reuse its allocation.
     calls: VecDeque<Call>,
+    pub(super) lanes: Lanes,
     /// The frames that the driver has to send after each [`Logs::advance`].
     pub outbox: Outbox,
     /// The shards that need the driver's attention after each [`Logs::advance`].
@@ -48,6 +50,7 @@ impl<M: Machine> Logs<M> {
             first: 0,
             mailbox,
             calls: VecDeque::new(),
+            lanes: Lanes::default(),
             outbox: Outbox::default(),
             reports: VecDeque::new(),
             executing: VecDeque::new(),
@@ -130,8 +133,8 @@ impl<M: Machine> Logs<M> {
         }
     }
 
-    /// Runs one step in each shard that has work, stopping early if `is_late`. Then wakes the disk thread, and the
-    /// callers that have replies. Returns when to call this method again, unless another call comes first.
+    /// Runs one step in each shard that has work, stopping early if `is_late`. Then wakes the disk thread and the
+    /// callers that have replies, and writes the lanes. Returns when to call this method again, unless another call comes first.
     pub fn advance(&mut self, time: Time, is_late: impl Fn() -> bool) -> Result<Ms, Fault> {
         self.find_finished_writes();
         let (count, mut has_stepped) = (self.shards.len(), false);
@@ -152,7 +155,12 @@ impl<M: Machine> Logs<M> {
             log.entries.queue().inspect(|queue| queue.wake());
         }
         self.mailbox.replies.iter().for_each(|queue| queue.wake());
-        Ok(self.step_at.iter().copied().fold(NEVER, Ms::min))
+        self.write_lanes(time.now);
+        Ok(self.next_step_at())
+    }
+
+    pub(super) fn next_step_at(&self) -> Ms {
+        self.step_at.iter().copied().fold(NEVER, Ms::min)
     }
 
     /// Schedules a step for each shard with newly completed disk I/O. The notifications are drained first, so that a
@@ -171,6 +179,7 @@ impl<M: Machine> Logs<M> {
 
     fn step(&mut self, shard: usize, time: Time, is_late: &impl Fn() -> bool) -> Result<(), Fault> {
         let Some(log) = &mut self.shards[shard] else {
+            self.step_at[shard] = NEVER;
             return Ok(());
         };
         self.changed |= 1 << shard;

@@ -40,6 +40,9 @@ pub trait Machine {
         own: SessionId,
     ) -> Result<Option<Outcomes>, Fault>;
 
+    /// Returns the results of the entry that another thread was executing, once it has finished. Only used during a loan.
+    fn collect(&mut self) -> Result<Option<Outcomes>, Fault>;
+
     /// Marks the keys that an entry can change as dirty, so that this follower does not serve them under its read lease
     /// until the entry is applied (rule F3).
     fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault>;

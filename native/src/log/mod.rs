@@ -1,6 +1,6 @@
 //! The replicated log: the part of Raft that each write passes through. `docs/consensus.md` has the rules.
 //!
-//! This is a library without threads, sockets or clock. Its *driver* is the shard worker, in TypeScript. The driver
+//! This is a library without threads or clock, and without sockets except for lanes. Its *driver* is the shard worker, in TypeScript. The driver
 //! passes received bytes and the time, and takes the bytes to send. Each variable has one owner:
 //!
 //! | This module | The driver |
@@ -13,6 +13,8 @@
 //! starts applying entries and produces frames. All other calls merely record state, so the driver can publish the end
 //! of a lease before anything caused by the same event is sent.
 //!
+//! While the driver sleeps, it may lend the logs to native threads, which then call [`Logs::advance`] (rule G11).
+//!
 //! Reading order: [`Logs`] holds all shards of a process, and [`ShardLog`] is one of them. `raft` replicates and
 //! commits entries. `requests` carries callers' requests into entries, and their results (*outcomes*) back.
 
@@ -23,6 +25,9 @@ mod conditions;
 mod excerpt;
 pub mod frames;
 mod group_clock;
+mod lanes;
+mod lent;
+mod loan;
 mod log_queue;
 mod logs;
 mod machine;
@@ -40,6 +45,9 @@ mod storing;
 pub use conditions::{Condition, Conditions};
 pub use excerpt::Excerpt;
 pub use group_clock::{GroupClock, Time};
+pub use lanes::LaneSocket;
+pub use lent::LoanDeadlines;
+pub use loan::{Borrower, Loan};
 pub use log_queue::LogQueue;
 pub use logs::{AT_ONCE, Logs};
 pub use machine::{Machine, Room};

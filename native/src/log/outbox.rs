@@ -15,17 +15,19 @@ pub struct Outbox {
     buffers: Vec<(MemberId, Vec<u8>)>,
     /// The peers whose connections are congested, and so take no entries or requests for now.
     pub congested: Vec<MemberId>,
+    /// The same for lanes.
+    pub(super) full_lanes: Vec<MemberId>,
     /// Set when [`Outbox::has_room`] has returned false because a buffer was full, which lasts until the driver takes
     /// it.
     pub was_full: bool,
-    /// Set when [`Outbox::has_room`] has returned false because of `congested`.
+    /// Set when [`Outbox::has_room`] has returned false because of `congested` or `full_lanes`.
     pub was_congested: bool,
 }
 
 impl Outbox {
     /// Whether entries or requests may be added for `peer`. Replies are small, and skip this check.
     pub fn has_room(&mut self, peer: MemberId) -> bool {
-        if self.congested.contains(&peer) {
+        if self.congested.contains(&peer) || self.full_lanes.contains(&peer) {
             self.was_congested = true;
             return false;
         }
@@ -50,6 +52,11 @@ impl Outbox {
         if let Some(position) = self.buffers.iter().position(|(to, _)| *to == peer) {
             self.buffers.swap(0, position);
         }
+    }
+
+    /// Offers the frames of each peer to `send` in order, and removes those for which it returns true.
+    pub(super) fn send_some(&mut self, mut send: impl FnMut(MemberId, &mut Vec<u8>) -> bool) {
+        self.buffers.retain_mut(|(to, frames)| !send(*to, frames));
     }
 
     /// Returns the peer to which the result of the next [`Outbox::take`] belongs.

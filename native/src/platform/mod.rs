@@ -11,6 +11,10 @@ mod system;
 #[cfg_attr(not(target_os = "linux"), path = "unshared_memory.rs")]
 mod shared_memory;
 
+#[cfg_attr(not(target_os = "linux"), path = "no_poller.rs")]
+mod poller;
+
+pub use poller::{Poller, Stream};
 pub use shared_memory::{MemoryReceiver, SharedMemory, boottime_offset_ns, send_memories};
 pub use system::clock::{
     awake_ns, boottime_ns, is_wall_synchronized, process_cpu_ns, thread_cpu_ns, wall_time,

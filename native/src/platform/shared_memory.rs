@@ -156,6 +156,11 @@ impl MemoryReceiver {
         }
     }
 
+    /// The descriptor of the connection.
+    pub fn descriptor(&self) -> i32 {
+        self.0.as_raw_fd()
+    }
+
     /// Returns the text, and maps the memories, which must have `size` bytes. `None` if nothing has arrived yet.
     pub fn receive(&self, size: usize) -> io::Result<Option<(String, Vec<SharedMemory>)>> {
         let (mut text, mut control) = ([0; TEXT_BYTES_MAX], [0; _]);

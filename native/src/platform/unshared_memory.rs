@@ -34,6 +34,10 @@ impl MemoryReceiver {
         Err(Unsupported.into())
     }
 
+    pub fn descriptor(&self) -> i32 {
+        match *self {}
+    }
+
     pub fn receive(&self, _size: usize) -> Result<Option<(String, Vec<SharedMemory>)>> {
         match *self {}
     }

@@ -12,7 +12,7 @@ type Job<T> = Box<dyn FnOnce() -> Option<T> + Send>;
 type Listener = Box<dyn FnOnce() + Send>;
 
 /// As on a main thread, for deep recursion in scripts.
-const STACK_BYTES: usize = 8 << 20;
+pub const STACK_BYTES: usize = 8 << 20;
 
 /// Executes jobs in order on a thread of its own, so that a caller can stop waiting for a slow one. When this
 /// is dropped, the thread ends after the last job. Jobs must not panic.

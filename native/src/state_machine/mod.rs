@@ -19,7 +19,7 @@ mod tests;
 mod watches;
 mod work;
 
-pub use background::Background;
+pub use background::{Background, STACK_BYTES};
 pub use control::{Control, EVICT, EVICT_EXPIRING};
 pub use dirty_keys::mark_entry;
 pub(crate) use entry_payload::Cursor;

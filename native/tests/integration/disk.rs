@@ -44,12 +44,12 @@ impl Driver {
     /// Starts the thread and new logs. The first log uses `everysec`, and the others are synced together in each round.
     fn start(tick_interval: Duration) -> Driver {
         let (mailbox, signal) = (Arc::<Mailbox>::default(), Arc::<Signal>::default());
-        let shared = Arc::new(Shared::new(mailbox.clone()));
+        let shared = Arc::new(Shared::new(mailbox.clone(), Arc::default()));
         let wake = |signal: Arc<Signal>| Box::new(move || signal.raise());
         shared.events.set_wake(Some(wake(signal.clone())));
         mailbox.finished_writes.set_wake(Some(wake(signal.clone())));
         let mut driver = Driver {
-            thread: Some(DiskThread::start(shared.clone(), tick_interval).unwrap()),
+            thread: Some(DiskThread::start(shared.clone(), tick_interval, |_| Duration::MAX).unwrap()),
             shared,
             mailbox,
             signal,

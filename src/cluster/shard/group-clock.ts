@@ -1,6 +1,6 @@
-import type { NativeShardLog } from '../../native/addon-log.js';
 import type { Clock } from '../clock.js';
 import { type GroupTime, timeOf } from '../entry-payload.js';
+import type { ReplicatedLog } from './replicated-log.js';
 
 /**
  * Reads a shard's replicated clock, the time by which all peers expire keys (rule D3). Only the leader may read it.
@@ -8,10 +8,10 @@ import { type GroupTime, timeOf } from '../entry-payload.js';
  * must adopt the leader's time. `native/src/log/group_clock.rs` maintains the clock.
  */
 export class GroupClock {
-  readonly #log: NativeShardLog;
+  readonly #log: Pick<ReplicatedLog, 'native'>;
   readonly #clock: Clock;
 
-  constructor(log: NativeShardLog, clock: Clock) {
+  constructor(log: Pick<ReplicatedLog, 'native'>, clock: Clock) {
     this.#log = log;
     this.#clock = clock;
   }
@@ -19,7 +19,12 @@ export class GroupClock {
   /** Returns an entry payload with the current time and no requests. A `comparison` makes peers compare digests. */
   payload(kind: 'time' | 'comparison' = 'time'): Uint8Array {
     const clock = this.#clock;
-    return this.#log.emptyPayload(clock.now(), clock.wall(), clock.isWallAccepted(), kind === 'comparison');
+    return this.#log.native.emptyPayload(
+      clock.now(),
+      clock.wall(),
+      clock.isWallAccepted(),
+      kind === 'comparison',
+    );
   }
 
   read(): GroupTime {

@@ -25,8 +25,9 @@ export class LongEntries {
     this.#deps = deps;
   }
 
-  /** Whether an entry is running on another thread. */
+  /** Whether an entry is running on another thread. If not, none starts before the logs next advance. */
   get executing(): boolean {
+    this.#deps.replicated.reclaim();
     return this.#slowAtMs !== undefined;
   }
 

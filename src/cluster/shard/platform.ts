@@ -76,6 +76,8 @@ export interface Platform {
    * this because it syncs every entry. Default: false.
    */
   readonly readsWaitForSyncs?: boolean;
+  /** Whether the disk thread may advance the logs (rule G11). It reads the real clocks. Default: false. */
+  readonly lendsLogs?: boolean;
   /** Returns a client for the bucket or directory in `backup.archive`. It makes no request until it is first used. */
   readonly openArchive: typeof openArchive;
   /**
@@ -123,6 +125,7 @@ export const processPlatform: Platform = {
   parallelism: availableParallelism(),
   versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
+  lendsLogs: true,
   openArchive,
   directoryIdOf: directoryId,
   logs: (keyspace) => native.logsOpen(keyspace, false),

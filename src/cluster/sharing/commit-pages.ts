@@ -13,6 +13,7 @@ import type { WorkerSetup } from '../protocol.js';
 import type { Alarm } from '../shard/alarm.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
 import type { Network } from '../transport.js';
+import type { Lanes } from './lanes.js';
 
 /** How long a standby waits for a reply, and after a failure before it asks again. */
 const RETRY_MS = 1_000;
@@ -31,6 +32,7 @@ export interface CommitPagesDeps {
   readonly network: Pick<Network, 'connected' | 'active' | 'requestPages'>;
   readonly clock: Pick<Clock, 'now'>;
   readonly alarm: Pick<Alarm, 'maintainSoon'>;
+  readonly lanes: Lanes;
   readonly debug: Debug | undefined;
   drivers(): readonly ShardDriver[];
 }
@@ -75,10 +77,11 @@ export class CommitPages {
 
   /** Called in each maintenance pass. */
   maintain(): void {
-    const { setup, network, drivers } = this.#deps;
+    const { setup, network, lanes, drivers } = this.#deps;
     if (setup.standbyOf !== undefined) this.#attach();
     else if (![...network.connected.values()].some(({ waiting }) => waiting !== undefined))
       for (const { page } of drivers()) page.drop('no standby is connected');
+    lanes.maintain();
   }
 
   #attach(): void {
@@ -86,7 +89,7 @@ export class CommitPages {
     for (const { page } of drivers()) page.dropIfClosed();
     try {
       if (this.#request !== undefined) this.#receive(this.#request);
-      else if (clock.now() >= this.#retryAtMs && drivers().some((driver) => this.#wantsPage(driver))) {
+      else if (clock.now() >= this.#retryAtMs && this.#needsRequest) {
         this.#retryAtMs = clock.now() + RETRY_MS;
         this.#request = network.requestPages?.();
       }
@@ -98,12 +101,17 @@ export class CommitPages {
     if (this.#request !== undefined) alarm.maintainSoon();
   }
 
+  get #needsRequest(): boolean {
+    const { lanes, drivers } = this.#deps;
+    return lanes.isWanted || drivers().some((driver) => this.#wantsPage(driver));
+  }
+
   #wantsPage(driver: ShardDriver): boolean {
     return !driver.page.exists && this.#obstacleOf(driver) === undefined;
   }
 
   #receive(request: PageRequest): void {
-    const { clock, alarm, network, drivers } = this.#deps;
+    const { clock, alarm, network, lanes, drivers } = this.#deps;
     const pages = request.receive();
     if (pages === null) {
       if (clock.now() >= this.#retryAtMs) this.#fail('the active process does not reply');
@@ -120,7 +128,8 @@ export class CommitPages {
       this.#fail('the active process offers none that this release can use');
       return;
     }
-    this.close();
+    lanes.open(() => request.laneSocket());
+    this.#endRequest();
     this.#failure = undefined;
     this.#retryAtMs = 0;
     // A shard may have caught up after the voter had replied.
@@ -128,13 +137,18 @@ export class CommitPages {
   }
 
   #fail(reason: string): void {
-    this.close();
+    this.#endRequest();
     if (reason !== this.#failure) this.#deps.debug?.(`cannot attach to the commit page: ${reason} (F9)`);
     this.#failure = reason;
   }
 
-  /** Ends the request in flight. */
+  /** Ends the request in flight, and closes the lanes. */
   close(): void {
+    this.#endRequest();
+    this.#deps.lanes.close();
+  }
+
+  #endRequest(): void {
     this.#request?.close();
     this.#request = undefined;
   }

@@ -13,6 +13,7 @@ import { limits } from '../../base/limits.js';
 import { readIdentity, type StoredIdentity } from '../../disk/identity.js';
 import { firstProposal } from '../../disk/kept-name.js';
 import { native } from '../../native/addon.js';
+import type { NativeLaneSocket } from '../../native/addon-log.js';
 import type { PageRequest } from '../../native/addon-read-lease.js';
 import type { LinkTarget } from '../../net/link-targets.js';
 import { descriptorOf } from '../../net/socket-io.js';
@@ -37,6 +38,8 @@ export interface SocketHandlers {
   onListen(failure?: string): void;
   /** Returns the reply to a standby that asks for the commit pages. */
   offerPages(): PageOffer | undefined;
+  /** May keep the connection of that standby. */
+  acceptLane(socketOf: () => NativeLaneSocket): void;
 }
 
 /** The shard worker's interface to the socket, for both the listening and the dialing side. */
@@ -108,7 +111,8 @@ class SocketListener implements DirectorySocket {
     return targets;
   }
 
-  maintain({ accept, onListen, offerPages }: SocketHandlers): void {
+  maintain(handlers: SocketHandlers): void {
+    const { accept, onListen } = handlers;
     const isListening = this.#listening?.server.listening && this.#listening.socket.isInFolder();
     if (!isListening) {
       this.close();
@@ -119,7 +123,7 @@ class SocketListener implements DirectorySocket {
     try {
       protectProcessesFolder(this.#dir);
       const socket = this.#listening?.socket ?? socketOf(this.#dir);
-      if (isLinux) attempt(() => this.#listenForPages(socket.pagesPath, offerPages));
+      if (isLinux) attempt(() => this.#listenForPages(socket.pagesPath, handlers));
       if (isListening) return;
       const server = createServer({ pauseOnConnect: true }, accept);
       server.on('error', (error) => onListen(error.message));
@@ -135,11 +139,11 @@ class SocketListener implements DirectorySocket {
   }
 
   /** After a failure, the standbys keep their read leases, and their status says why. */
-  #listenForPages(path: string, offerPages: SocketHandlers['offerPages']): void {
+  #listenForPages(path: string, handlers: SocketHandlers): void {
     if (this.#pages?.listening && existsSync(path)) return;
     this.#pages?.close();
     rmSync(path, { force: true });
-    this.#pages = createServer({ pauseOnConnect: true }, (socket) => sendPages(socket, offerPages()));
+    this.#pages = createServer({ pauseOnConnect: true }, (socket) => sendPages(socket, handlers));
     this.#pages.on('error', () => {}).listen({ path, exclusive: true });
   }
 
@@ -158,9 +162,11 @@ class SocketListener implements DirectorySocket {
 }
 
 /** Node.js cannot send a descriptor, so the addon writes the reply. If that fails, the standby asks again. */
-function sendPages(socket: Socket, offer: PageOffer | undefined): void {
+function sendPages(socket: Socket, { offerPages, acceptLane }: SocketHandlers): void {
+  const offer = offerPages();
   attempt(() => offer?.pages.send(descriptorOf(socket), offer.refusal));
   offer?.pages.close();
+  acceptLane(() => native.laneSocketOf(descriptorOf(socket)));
   socket.destroy();
 }
 

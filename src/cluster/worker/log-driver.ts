@@ -1,16 +1,16 @@
 /**
  * Drives the native logs of all shards (`native/src/log/`): feeds them received bytes, advances them, and sends their
  * frames. A shard's driver is called only when its log reports an event. An ordinary write causes no event unless the
- * driver has asked for one.
+ * driver has asked for one. With a disk thread and no frames to send, the logs are lent while this thread sleeps.
  */
 
 import type { ShardId } from '../../engine/router.js';
 import type { NativeLogs } from '../../native/addon-log.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { Alarm } from '../shard/alarm.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
 import type { Network } from '../transport.js';
+import { Loan, type LoanDeps } from './loan.js';
 
 /** The time budget per event loop iteration, so that a log replay does not delay heartbeats or votes (rule G4). */
 const TURN_MS = 10;
@@ -23,11 +23,9 @@ const WAITING_MS_MAX = 50;
 const FRAMES = Buffer.allocUnsafeSlow(64 * 1024);
 
 /** Dependencies of a {@link LogDriver}. */
-export interface LogDriverDeps {
-  readonly logs: NativeLogs;
+export interface LogDriverDeps extends LoanDeps {
   readonly clock: Clock;
   readonly network: Pick<Network, 'isUp' | 'hasCapacity' | 'sendFrames'>;
-  readonly alarm: Pick<Alarm, 'set' | 'maintainAfterTraffic'>;
   readonly driver: (shard: ShardId) => Pick<ShardDriver, 'awaitEntry' | 'flush'> | undefined;
   /** Faults the store. */
   readonly fail: (error: unknown) => void;
@@ -35,7 +33,7 @@ export interface LogDriverDeps {
 
 /** Decides when the logs advance, and sends their frames. */
 export class LogDriver {
-  readonly logs: NativeLogs;
+  readonly loan: Loan;
   readonly #deps: LogDriverDeps;
   #isRunning = true;
   /** Requests stay in the mailbox until all shards are open. Shards that are already open replicate meanwhile. */
@@ -51,8 +49,39 @@ export class LogDriver {
   #congested: readonly MemberId[] = [];
 
   constructor(deps: LogDriverDeps) {
-    this.logs = deps.logs;
+    this.loan = new Loan(deps);
     this.#deps = deps;
+  }
+
+  /** The native logs. Must not be kept, because this getter ends a loan. */
+  get logs(): NativeLogs {
+    this.reclaim();
+    return this.#deps.logs;
+  }
+
+  /**
+   * Ends the loan, if there is one. Everything that reads or changes a log calls this first (rule G11). To its caller, the
+   * borrowers' work then looks like a part of the {@link advance} call that lent the logs.
+   */
+  reclaim(): void {
+    if (!this.loan.isActive) return;
+    try {
+      this.#endLoan();
+    } catch (error) {
+      // The caller must not continue with these logs, but it might catch the error.
+      this.#deps.fail(error);
+      throw error;
+    }
+  }
+
+  #endLoan(): void {
+    try {
+      this.loan.end();
+    } finally {
+      // Even after a fault, the shutdown must wait for an entry that is still executing.
+      this.#awaitEntries();
+    }
+    this.advanceSoon();
   }
 
   start(): void {
@@ -62,6 +91,11 @@ export class LogDriver {
 
   stop(): void {
     this.#isRunning = false;
+    try {
+      this.reclaim();
+    } catch {
+      // Catch-all: `reclaim` has faulted the store.
+    }
   }
 
   /** Stops, and leaves the logs clean for the next driver: no queued callbacks, unsent frames or congested peers. */
@@ -77,8 +111,9 @@ export class LogDriver {
   receive(peer: MemberId, bytes: Uint8Array, start: number, end: number): number {
     if (!this.#isRunning) return start;
     try {
+      const { logs } = this;
       const now = this.#deps.clock.now();
-      const position = this.logs.receive(now, peer, bytes, start, end);
+      const position = logs.receive(now, peer, bytes, start, end);
       if (position - start > BUSY_BYTES) this.#busyUntil = now + BUSY_MS;
       if (position > start) this.wake();
       return position;
@@ -129,19 +164,22 @@ export class LogDriver {
 
   /** Lets the native logs append, replicate and apply entries until they have no more work, or `TURN_MS` is used up. */
   advance(): void {
-    const { clock, fail } = this.#deps;
-    const startedAt = clock.now();
+    const { clock, alarm, fail } = this.#deps;
     this.#isAdvancing = true;
     // Only the first step takes new requests. Otherwise a busy caller could keep this loop from yielding to I/O.
     let leavesRequests = !this.#isStarted;
+    let wakeAt = Number.POSITIVE_INFINITY;
     try {
+      this.reclaim();
+      const startedAt = clock.now();
       for (let now = startedAt; this.#isRunning && now < startedAt + TURN_MS; now = clock.now()) {
-        this.#step(now, leavesRequests);
+        wakeAt = this.#step(now, leavesRequests);
         if (!this.#isDue) break;
         leavesRequests = true;
       }
       if (this.#waiting.length > 0 && (!this.#isDue || startedAt > this.#waitingSince + WAITING_MS_MAX))
         for (const work of this.#waiting.splice(0)) work();
+      if (!this.#isDue && !this.#lend()) alarm.set(wakeAt);
     } catch (error) {
       fail(error);
     }
@@ -149,19 +187,29 @@ export class LogDriver {
     if (this.#isDue && this.#isRunning) this.advanceSoon();
   }
 
-  #step(now: Milliseconds, leavesRequests: boolean): void {
-    const { logs, clock, alarm, driver } = this.#deps;
+  #lend(): boolean {
+    return this.#isStarted && this.#isRunning && this.#congested.length === 0 && this.loan.begin();
+  }
+
+  /** Returns when the logs need the next step. */
+  #step(now: Milliseconds, leavesRequests: boolean): Milliseconds {
+    const { logs, clock, driver } = this.#deps;
     if (this.#congested.length > 0)
       this.#setCongested(this.#congested.filter((peer) => this.#isCongested(peer)));
     const wakeAt = logs.advance(now, clock.wall(), clock.isWallAccepted(), leavesRequests);
     this.#isDue = wakeAt === Number.NEGATIVE_INFINITY;
-    if (!this.#isDue) alarm.set(wakeAt);
     // Send the frames before calling any shard driver, so that followers write an entry in parallel with the leader
     // (rule R4).
     for (let peer = logs.nextReceiver(); peer !== 0; peer = logs.nextReceiver()) this.#send(now, peer);
+    this.#awaitEntries();
+    for (let shard = logs.nextReport(); shard >= 0; shard = logs.nextReport()) driver(shard)?.flush();
+    return wakeAt;
+  }
+
+  #awaitEntries(): void {
+    const { logs, driver } = this.#deps;
     for (let shard = logs.nextExecuting(); shard >= 0; shard = logs.nextExecuting())
       driver(shard)?.awaitEntry();
-    for (let shard = logs.nextReport(); shard >= 0; shard = logs.nextReport()) driver(shard)?.flush();
   }
 
   #send(now: Milliseconds, peer: MemberId): void {

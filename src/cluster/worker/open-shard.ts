@@ -107,7 +107,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const openedTerms = deps.backups.uploads ? withLogTerms(machine.terms, loaded.stored.entries) : [];
   const replicated: ReplicatedLog = newLog(deps, loaded);
   machine.follow(replicated);
-  const groupClock = new GroupClock(replicated.native, platform.clock);
+  const groupClock = new GroupClock(replicated, platform.clock);
   const sharesPageWith = (id: MemberId): boolean =>
     driver.page.exists && deps.network.connected.get(id)?.waiting?.active === deps.self;
   const raft = newRaft(deps, loaded, { log: replicated, time: () => groupClock.payload(), sharesPageWith });
@@ -268,7 +268,8 @@ function newLog(deps: ShardDeps, { stored, state, isRestored }: Loaded): Replica
   };
   const configuration = state?.configuration ?? firstConfiguration(bootstrap, shard);
   if (kept !== undefined) logDriver.logs.suspend(shard);
-  const replicated = new Log((fields) => logDriver.logs.open(options, fields, log.queue), configuration);
+  const open = (fields: Float64Array) => logDriver.logs.open(options, fields, log.queue);
+  const replicated = new Log(open, configuration, () => logDriver.reclaim());
   if (entries !== undefined) replicated.native.recoverStored(entries.native);
   if (kept !== undefined) logDriver.logs.continueSuspended(shard, clock.now());
   // The snapshot may cover pending requests of this process, whose entries will never be applied here (rule X2).

@@ -10,6 +10,7 @@ import type { DiskThread } from '../../disk/disk-thread.js';
 import type { SettledTerms } from '../../disk/identity.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
+import type { NativeLaneSocket } from '../../native/addon-log.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
 import { type Configuration, electorateOf } from '../../raft/configuration.js';
@@ -45,6 +46,7 @@ import type { Platform } from '../shard/platform.js';
 import type { ReplicatedLog } from '../shard/replicated-log.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
 import { CommitPages, type PageOffer } from '../sharing/commit-pages.js';
+import { Lanes } from '../sharing/lanes.js';
 import type { KeptShard } from '../sharing/promotion.js';
 import { LogBudget } from '../snapshot/log-budget.js';
 import type { Network } from '../transport.js';
@@ -97,6 +99,7 @@ export class ShardSet {
   readonly #reports: LeaderReports;
   readonly #budget: LogBudget;
   readonly #pages: CommitPages;
+  readonly #lanes: Lanes;
   readonly #shards = new Map<ShardId, OpenedShard>();
   /** For each shard that is being opened: samples how far it has come. */
   readonly #opening = new Map<ShardId, () => Work>();
@@ -139,6 +142,8 @@ export class ShardSet {
       clock: platform.clock,
       network,
       alarm: this.alarm,
+      timeoutMs: setup.settings.timeoutMs,
+      hasBorrower: () => this.#hasBorrower,
       driver: (shard) => this.driver(shard),
       fail: (error) => this.fault(failureOf(error)),
     });
@@ -155,8 +160,15 @@ export class ShardSet {
     });
     const { clock, debug } = platform;
     const drivers = () => [...this.#shards.values()].map(({ driver }) => driver);
-    this.#pages = new CommitPages({ setup, network, clock, debug, drivers, alarm: this.alarm });
+    const { alarm, logDriver, disk } = this;
+    this.#lanes = new Lanes({ logDriver, disk, network, clock, debug, drivers });
+    this.#pages = new CommitPages({ setup, network, clock, debug, drivers, alarm, lanes: this.#lanes });
     this.#clockGapMs = this.#clockGap().most;
+  }
+
+  get #hasBorrower(): boolean {
+    const isPossible = this.#platform.lendsLogs === true && this.disk.isRunning;
+    return isPossible && this.#lanes.count === this.#network.connected.size;
   }
 
   /**
@@ -306,6 +318,13 @@ export class ShardSet {
     return offer;
   }
 
+  /** Keeps a connection on which {@link offerPages} has replied, as the standby's lane (rule G13). */
+  acceptLane(socketOf: () => NativeLaneSocket): void {
+    this.#guard(() => {
+      if (!this.#stopping) this.#lanes.accept(socketOf);
+    });
+  }
+
   /** The connections to a peer are established. */
   up(peer: MemberId): void {
     this.promotionFailure = undefined;
@@ -320,6 +339,7 @@ export class ShardSet {
   /** The connections to a peer are closed. */
   down(peer: MemberId): void {
     this.#guardAndMaintain(() => {
+      this.#lanes.down(peer);
       for (const { driver, snapshots } of this.#shards.values()) {
         snapshots.peerDown(peer);
         driver.peerDown(peer);
@@ -638,6 +658,7 @@ export class ShardSet {
     void this.backups.close();
     this.alarm.stop();
     this.logDriver.stop();
+    this.#pages.close();
     // During a rescue, a local read that throws could end the process. The application's thread blocks them afterwards.
     for (const { driver } of this.#shards.values()) {
       if (this.#whyKeysUntrusted === undefined) driver.suspend();

@@ -69,6 +69,7 @@ export class Sockets {
       accept: (socket) => this.#admitLocal(socket),
       onListen: (failure) => this.#run.emit({ event: 'socket', failure }),
       offerPages: () => this.#run.shards.offerPages(),
+      acceptLane: (socketOf) => this.#run.shards.acceptLane(socketOf),
     });
   }
 

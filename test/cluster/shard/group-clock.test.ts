@@ -13,7 +13,7 @@ const open = async (wallMs = START) => {
   const peer = await TestPeer.follower();
   const { clock, log } = peer;
   Object.assign(clock, { nowMs: HOUR, wallMs });
-  const group = Object.assign(new GroupClock(log.native, clock), {
+  const group = Object.assign(new GroupClock(log, clock), {
     observe: (time: GroupTime) => log.native.heartbeat(clock.now(), 0, encodeTime(1, time)),
     observeEntry: (time: GroupTime) => peer.message(peer.appendOf(encodeTime(1, time))),
   });

@@ -15,7 +15,9 @@ test('busy logs yield, and only briefly delay the work that follows the requests
     logs: Object.defineProperty(native.logsOpen(undefined, false), 'advance', { value: advance }),
     clock: { ...processClock, now: () => nowMs, defer: (work) => void turns.push(work) },
     network: { isUp: () => true, hasCapacity: () => true, sendFrames: () => true },
-    alarm: { set: () => {}, maintainAfterTraffic: () => {} },
+    alarm: { atMs: 0, set: () => {}, maintainAfterTraffic: () => {} },
+    timeoutMs: 1_000,
+    hasBorrower: () => false,
     driver: () => undefined,
     fail: (error) => expect.fail(String(error)),
   });

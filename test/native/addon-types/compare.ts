@@ -47,6 +47,7 @@ type Returned =
   | 'Disk'
   | 'Forwarding'
   | 'Job'
+  | 'LaneSocket'
   | 'LogCaller'
   | 'LogEntries'
   | 'LogFile'

@@ -1,12 +1,13 @@
 //! The disk thread of a store, as its shard worker sees it.
 
-use super::super::log::{closed, listen, mailbox_of};
+use super::super::log::{advance_lent, closed, listen, loan_of, mailbox_of};
 use super::super::runtime::guard::{Refused, finalize, guarded};
 use super::super::state_machine::IO;
 use super::LogQueue;
 use super::entries::LogContent;
 use super::values::{DiskFailure, LogLocation, LogWriteOptions, TestDevice};
 use crate::disk::{DiskThread, Event, Shared, Shortage, Task, Writer};
+use crate::log::Borrower;
 use napi_derive::napi;
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -75,9 +76,11 @@ impl From<Event> for DiskEvent {
 
 #[napi(catch_unwind)]
 pub fn disk_open(machine: Option<u32>, tick_ms: Option<f64>) -> Result<Disk, Refused> {
-    let shared = Arc::new(Shared::new(mailbox_of(machine)?));
-    let runner = match tick_ms.map(|ms| DiskThread::start(shared.clone(), Duration::from_secs_f64(ms / 1e3)))
-    {
+    let loan = loan_of(machine)?;
+    let shared = Arc::new(Shared::new(mailbox_of(machine)?, loan.disk_signal.clone()));
+    let advance = move |has_lane_event| advance_lent(&loan, Borrower::Disk { has_lane_event });
+    let start = |ms: f64| DiskThread::start(shared.clone(), Duration::from_secs_f64(ms / 1e3), advance);
+    let runner = match tick_ms.map(start) {
         Some(Ok(thread)) => Runner::Thread(thread),
         Some(Err(error)) => return Err(Refused::new(IO, format!("cannot start the disk thread: {error}"))),
         None => Runner::Stepped(Writer::new(shared.clone())),

@@ -2,22 +2,30 @@
 
 use super::super::disk::LogQueue;
 use super::super::runtime::guard::{Refused, finalize};
+use super::super::state_machine::shard;
 use super::machine::MachineRef;
 use super::raft::ShardLog;
-use super::state::{Shared, State, View};
+use super::state::{Shared, View};
 use super::{copied, listen, mailbox_of};
-use crate::clock::boottime_ns;
+use crate::clock::{boottime_ms, boottime_ns};
 use crate::lazy_free::drop_lazily;
-use crate::log::{self, EntryId, Limits, Mailbox, Options, OutcomeSource, Time};
+use crate::log::{self, AT_ONCE, EntryId, Limits, Mailbox, Options, OutcomeSource, Time};
 use crate::number::reset_float_mode;
+use crate::platform::Poller;
+use crate::queue::Wake;
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either, Float64Array};
 use napi_derive::napi;
-use std::rc::Rc;
 use std::sync::Arc;
 
 /// After this time, a call starts no further entry, so that the worker can send its frames and heartbeats (rule G4).
 const ADVANCE_NS_MAX: u64 = 1_000_000;
+
+/// Returns a function that tells whether a call that begins now has used up its time.
+pub(super) fn is_late_from_now() -> impl Fn() -> bool {
+    let until_ns = boottime_ns() + ADVANCE_NS_MAX;
+    move || boottime_ns() > until_ns
+}
 
 finalize!(Logs);
 
@@ -79,7 +87,9 @@ impl From<LogOptions> for Options {
 /// See [`log::Logs`].
 #[napi(custom_finalize)]
 pub struct Logs {
-    shared: Shared,
+    pub(super) shared: Shared,
+    /// Watches the lanes, from the first one on.
+    pub(super) poller: Option<Arc<Poller>>,
     mailbox: Arc<Mailbox>,
     is_stepped: bool,
 }
@@ -97,17 +107,22 @@ pub fn logs_open(machine: Option<u32>, is_stepped: bool) -> Result<Logs, Refused
     // The caller is the shard worker, which applies the entries of these logs.
     reset_float_mode();
     let mailbox = mailbox_of(machine)?;
-    let (logs, views) = (log::Logs::new(mailbox.clone()), Default::default());
-    let shared = Shared(Rc::new(Some(State { logs, views }).into()));
+    let shared = Shared::new(log::Logs::new(mailbox.clone()));
+    if let Some(first) = machine {
+        *shard(first)?.loan.lock() = Arc::downgrade(shared.loan());
+    }
     Ok(Logs {
         shared,
+        poller: None,
         mailbox,
         is_stepped,
     })
 }
 
 impl Logs {
-    fn stop_listening(&self) {
+    fn stop_listening(&mut self) {
+        self.set_poller(None);
+        self.shared.loan().set_wake_worker(None);
         self.mailbox.requests.set_wake(None);
         self.mailbox.finished_writes.set_wake(None);
     }
@@ -115,13 +130,17 @@ impl Logs {
 
 #[napi]
 impl Logs {
-    /// Returns a descriptor that becomes readable when there are requests or finished writes.
+    /// Returns a descriptor that becomes readable when the worker has to advance the logs.
     #[napi(catch_unwind)]
     pub fn listen(&self) -> Result<i32, Refused> {
-        listen(|wake| {
-            self.mailbox.requests.set_wake(Some(wake()));
-            self.mailbox.finished_writes.set_wake(Some(wake()));
-        })
+        let loan = self.shared.loan();
+        let wake = || {
+            let loan = loan.clone();
+            Some(Box::new(move || loan.wake()) as Wake)
+        };
+        self.mailbox.requests.set_wake(wake());
+        self.mailbox.finished_writes.set_wake(wake());
+        listen(|wake| loan.set_wake_worker(Some(wake())))
     }
 
     /// See [`log::Logs::open`].
@@ -135,6 +154,7 @@ impl Logs {
         let machine = MachineRef {
             machine: options.machine,
             is_stepped: self.is_stepped,
+            loan: Arc::downgrade(self.shared.loan()),
             next_room: None,
         };
         let (shard, followers) = (options.shard as u16, None);
@@ -196,8 +216,7 @@ impl Logs {
         is_wall_accepted: bool,
         leaves_requests: Option<bool>,
     ) -> Result<f64, Refused> {
-        let until_ns = boottime_ns() + ADVANCE_NS_MAX;
-        let is_late = || !self.is_stepped && boottime_ns() > until_ns;
+        let is_late = is_late_from_now();
         let time = Time {
             now,
             wall_ms,
@@ -207,7 +226,11 @@ impl Logs {
             if leaves_requests != Some(true) {
                 state.logs.take_requests(now);
             }
-            Ok(state.logs.advance(time, is_late)?)
+            let has_input = state
+                .logs
+                .read_lanes(|| if self.is_stepped { now } else { boottime_ms() })?;
+            let step_at = state.logs.advance(time, || !self.is_stepped && is_late())?;
+            Ok(if has_input { AT_ONCE } else { step_at })
         })
     }
 
@@ -260,8 +283,8 @@ impl Logs {
 
     /// Frees all logs, and closes the socket of [`Logs::listen`].
     #[napi(catch_unwind)]
-    pub fn close(&self) {
+    pub fn close(&mut self) {
         self.stop_listening();
-        self.shared.0.take();
+        self.shared.close();
     }
 }

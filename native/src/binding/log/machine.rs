@@ -1,13 +1,14 @@
 //! Connects a shard's log to its state machine.
 
 use super::super::state_machine::{registered, shard, with_machine};
+use super::loan::{Loan, advance_lent};
 use crate::keyspace::EvictionPlan;
 use crate::keyspace::changes::history::TermStart;
 use crate::keyspace::registry::{self, Registered};
-use crate::log::{EntryId, Fault, Index, Machine, Room};
+use crate::log::{Borrower, EntryId, Fault, Index, Machine, Room};
 use crate::state_machine::{Control, EntryPayload, Outcomes, SessionId, mark_entry};
 use crc_fast::CrcAlgorithm;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// How long the worker waits for an entry on the apply thread. Most entries take less.
@@ -19,6 +20,8 @@ pub struct MachineRef {
     pub machine: Option<u32>,
     /// Whether the driver executes each entry itself, as the simulator does in its virtual time.
     pub is_stepped: bool,
+    /// The logs that this machine belongs to.
+    pub loan: Weak<Loan>,
     /// Replaces the next check of the memory limit. Real evictions do not follow from the seed of a simulation.
     pub next_room: Option<Room>,
 }
@@ -49,7 +52,22 @@ impl Machine for MachineRef {
         let Some(id) = self.machine.filter(|_| !self.is_stepped) else {
             return Ok(None);
         };
-        Ok(shard(id)?.apply(index, commit, payload, own, WAIT)?)
+        let Some(loan) = self.loan.upgrade().filter(|loan| loan.is_lent()) else {
+            return Ok(shard(id)?.apply(index, commit, payload, own, WAIT)?);
+        };
+        // A borrower does not wait, because the apply thread can continue with the logs by itself.
+        let outcomes = shard(id)?.apply(index, commit, payload, own, Duration::ZERO)?;
+        if outcomes.is_none() {
+            shard(id)?.after_entry(move || _ = advance_lent(&loan, Borrower::Apply));
+        }
+        Ok(outcomes)
+    }
+
+    fn collect(&mut self) -> Result<Option<Outcomes>, Fault> {
+        match self.machine.filter(|_| !self.is_stepped) {
+            Some(id) => Ok(shard(id)?.collect()?),
+            None => Ok(None),
+        }
     }
 
     fn mark_dirty(&mut self, index: Index, payload: &[u8]) -> Result<(), Fault> {

@@ -2,6 +2,8 @@
 //! document the methods.
 
 mod caller;
+mod lane;
+mod loan;
 mod logs;
 mod machine;
 mod partial;
@@ -10,6 +12,8 @@ mod requests;
 mod state;
 mod stored;
 
+pub(super) use lane::{LaneSocket, lane_socket_of};
+pub(super) use loan::{Loan, advance_lent};
 pub(super) use raft::{LogEntry, entry_id, kind_of};
 pub(super) use state::closed;
 
@@ -48,6 +52,13 @@ pub fn logs_break(rule: Option<u32>) {
 pub(super) fn mailbox_of(machine: Option<u32>) -> Result<Arc<Mailbox>, Refused> {
     let first = machine.map(shard).transpose()?;
     Ok(first.map(|shard| shard.mailbox.clone()).unwrap_or_default())
+}
+
+/// Like [`mailbox_of`], for the logs of that store.
+pub(super) fn loan_of(machine: Option<u32>) -> Result<Arc<Loan>, Refused> {
+    let first = machine.map(shard).transpose()?;
+    let loan = first.and_then(|shard| shard.loan.lock().upgrade());
+    Ok(loan.unwrap_or_else(|| Arc::new(Loan::new(None))))
 }
 
 /// Returns a descriptor that the event loop of the calling thread has to read. `connect` can create any number of functions

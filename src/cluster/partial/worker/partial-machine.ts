@@ -44,6 +44,7 @@ export interface PartialModePlatform extends Platform {
 
 export const partialModePlatform: PartialModePlatform = {
   ...processPlatform,
+  lendsLogs: false,
   wakeUps: wakeUpSocket,
   machine: (keyspace) => new PartialModeMachine(keyspace),
 };

@@ -1,0 +1,209 @@
+//! The sockets of lanes (rule G13). `src/native/addon-log.ts` documents the methods.
+#![allow(missing_docs, reason = "see above")]
+
+use super::super::runtime::guard::{Refused, finalize};
+use super::super::state_machine::IO;
+use super::logs::Logs;
+use super::state::closed;
+use crate::log;
+use crate::platform::{Poller, Stream};
+use crate::queue::Sockets;
+use napi_derive::napi;
+use parking_lot::Mutex;
+use std::collections::VecDeque;
+use std::io::{self, ErrorKind, Read, Write};
+use std::sync::Arc;
+use std::time::Duration;
+
+finalize!(LaneSocket);
+
+fn refused(error: io::Error) -> Refused {
+    Refused::new(IO, format!("cannot open a lane: {error}"))
+}
+
+impl Sockets for Poller {
+    fn wait(&self, timeout: Duration) -> bool {
+        Poller::wait(self, timeout)
+    }
+
+    fn interrupt(&self) {
+        Poller::interrupt(self);
+    }
+}
+
+struct Polled(Stream, Arc<Poller>);
+
+impl log::LaneSocket for Polled {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        self.0.read(bytes)
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
+    }
+
+    fn await_room(&mut self, awaits: bool) -> io::Result<()> {
+        self.1.await_room(&self.0, awaits)
+    }
+}
+
+/// What one end of a simulated connection has received.
+#[derive(Default)]
+struct Inbox {
+    bytes: VecDeque<u8>,
+    is_closed: bool,
+    awaits_room: bool,
+    /// Whether a poller would report this end.
+    has_event: bool,
+}
+
+/// One end of a connection on the heap, for the simulator.
+struct Simulated {
+    own: Arc<Mutex<Inbox>>,
+    other: Arc<Mutex<Inbox>>,
+    capacity: usize,
+}
+
+impl log::LaneSocket for Simulated {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        let (mut own, mut other) = (self.own.lock(), self.other.lock());
+        if own.bytes.is_empty() && !own.is_closed {
+            return Err(ErrorKind::WouldBlock.into());
+        }
+        other.has_event |= other.awaits_room;
+        own.bytes.make_contiguous();
+        own.bytes.read(bytes)
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.own.lock().is_closed {
+            return Err(ErrorKind::BrokenPipe.into());
+        }
+        let mut other = self.other.lock();
+        let length = bytes.len().min(self.capacity - other.bytes.len());
+        other.has_event |= length > 0;
+        other.bytes.write(&bytes[..length])
+    }
+
+    fn await_room(&mut self, awaits: bool) -> io::Result<()> {
+        self.own.lock().awaits_room = awaits;
+        Ok(())
+    }
+}
+
+impl Drop for Simulated {
+    fn drop(&mut self) {
+        let mut other = self.other.lock();
+        (other.is_closed, other.has_event) = (true, true);
+    }
+}
+
+enum End {
+    System(Stream),
+    Simulated(Simulated),
+}
+
+/// A connection that can become a lane.
+#[napi(custom_finalize)]
+pub struct LaneSocket {
+    /// `None` once the logs have taken it.
+    end: Option<End>,
+    inbox: Option<Arc<Mutex<Inbox>>>,
+}
+
+#[napi(catch_unwind)]
+pub fn lane_socket_of(descriptor: i32) -> Result<LaneSocket, Refused> {
+    // SAFETY: the calling thread owns the socket, and cannot close it during this call.
+    let stream = unsafe { Stream::duplicate(descriptor) }.map_err(refused)?;
+    Ok(LaneSocket {
+        end: Some(End::System(stream)),
+        inbox: None,
+    })
+}
+
+#[napi(catch_unwind)]
+pub fn lane_sockets_simulated(capacity: u32) -> Vec<LaneSocket> {
+    let (inboxes, capacity) = (<[Arc<Mutex<Inbox>>; 2]>::default(), capacity as usize);
+    let socket = |side: usize| {
+        let (own, other) = (inboxes[side].clone(), inboxes[1 - side].clone());
+        LaneSocket {
+            inbox: Some(own.clone()),
+            end: Some(End::Simulated(Simulated { own, other, capacity })),
+        }
+    };
+    vec![socket(0), socket(1)]
+}
+
+#[napi]
+impl LaneSocket {
+    #[napi(catch_unwind)]
+    pub fn take_event(&self) -> bool {
+        let take = |inbox: &Arc<Mutex<Inbox>>| std::mem::take(&mut inbox.lock().has_event);
+        self.inbox.as_ref().is_some_and(take)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn close(&mut self) {
+        self.end = None;
+    }
+}
+
+impl Logs {
+    /// Makes the disk thread wake for the events of `socket`.
+    fn watch(&mut self, socket: &mut LaneSocket) -> Result<Box<dyn log::LaneSocket>, Refused> {
+        let stream = match socket.end.take().ok_or_else(closed)? {
+            End::Simulated(end) => return Ok(Box::new(end)),
+            End::System(stream) => stream,
+        };
+        let poller = match &self.poller {
+            Some(poller) => poller.clone(),
+            None => Arc::new(Poller::new().map_err(refused)?),
+        };
+        poller.add(&stream).map_err(refused)?;
+        self.set_poller(Some(poller.clone()));
+        Ok(Box::new(Polled(stream, poller)))
+    }
+
+    pub(super) fn set_poller(&mut self, poller: Option<Arc<Poller>>) {
+        let sockets = poller.clone().map(|poller| poller as Arc<dyn Sockets>);
+        self.shared.loan().disk_signal.set_sockets(sockets);
+        self.poller = poller;
+    }
+}
+
+#[napi]
+impl Logs {
+    #[napi(catch_unwind)]
+    pub fn accept_lane(&mut self, socket: &mut LaneSocket) -> Result<(), Refused> {
+        let socket = self.watch(socket)?;
+        self.shared.with(|state| {
+            state.logs.accept_lane(socket);
+            Ok(())
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn open_lane(&mut self, socket: &mut LaneSocket, id: f64, voter: f64) -> Result<(), Refused> {
+        let socket = self.watch(socket)?;
+        self.shared.with(|state| {
+            state.logs.open_lane(socket, id as u64, voter as u64);
+            Ok(())
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn lane_count(&self) -> Result<u32, Refused> {
+        self.shared.with(|state| Ok(state.logs.lane_count() as u32))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn close_lanes(&mut self, now: f64, peer: Option<f64>) -> Result<(), Refused> {
+        if peer.is_none() {
+            self.set_poller(None);
+        }
+        self.shared.with(|state| {
+            state.logs.close_lanes(now, peer.map(|id| id as u64));
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,225 @@
+//! Lanes: sockets between a sole voter and its standbys, which whichever thread advances the logs reads and writes
+//! (rule G13). They carry the same frames as the bulk connection, after the standby's hello.
+//!
+//! ```text
+//! from the standby: its member id u64, frame*
+//! from the voter:   frame*
+//! ```
+
+use super::breaks::Break;
+use super::frames::Frame;
+use super::{AT_ONCE, Fault, Logs, Machine, MemberId, Ms, ShardLog};
+use std::io::{self, ErrorKind::WouldBlock};
+
+/// The most that one call reads from a lane. By default, Linux buffers less.
+const READ_BYTES: usize = 256 * 1024;
+/// A larger frame closes its lane. Rule X6 keeps frames far smaller.
+const FRAME_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// A connected stream that never blocks.
+pub trait LaneSocket: Send {
+    /// See [`io::Read::read`].
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize>;
+
+    /// See [`io::Write::write`].
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize>;
+
+    /// Sets whether the disk thread wakes when the socket has room again. It always wakes for input.
+    fn await_room(&mut self, awaits: bool) -> io::Result<()>;
+}
+
+struct Lane {
+    /// 0 until the standby's hello has arrived. Until then, the voter does not know whether the standby wants a lane.
+    peer: MemberId,
+    socket: Box<dyn LaneSocket>,
+    /// The start of an incomplete frame.
+    received: Vec<u8>,
+    /// The bytes for which the socket had no room. Until they have left, the peer is sent no entries or requests.
+    unsent: Vec<u8>,
+    awaits_room: bool,
+    is_broken: bool,
+}
+
+impl Lane {
+    fn send(&mut self, frames: Vec<u8>) {
+        match self.unsent.is_empty() {
+            true => self.unsent = frames,
+            false => self.unsent.extend(frames),
+        }
+        self.is_broken |= self.flush().is_err();
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        let written = match self.socket.write(&self.unsent) {
+            Err(error) if error.kind() == WouldBlock => 0,
+            result => result?,
+        };
+        self.unsent = self.unsent.split_off(written);
+        let awaits = !self.unsent.is_empty();
+        if std::mem::replace(&mut self.awaits_room, awaits) == awaits {
+            return Ok(());
+        }
+        self.socket.await_room(awaits)
+    }
+
+    /// Appends the bytes that have arrived to `received`, and returns their number.
+    fn read(&mut self, scratch: &mut [u8]) -> usize {
+        match self.socket.read(scratch) {
+            Err(error) if error.kind() == WouldBlock => {}
+            Ok(0) | Err(_) => self.is_broken = true,
+            Ok(length) => {
+                self.received.extend_from_slice(&scratch[..length]);
+                return length;
+            }
+        }
+        0
+    }
+}
+
+/// The lanes of a process. A standby has at most one.
+#[derive(Default)]
+pub(super) struct Lanes {
+    open: Vec<Lane>,
+    scratch: Vec<u8>,
+}
+
+impl<M: Machine> Logs<M> {
+    /// On a voter: adds a lane, which counts once the standby has sent its hello.
+    pub fn accept_lane(&mut self, socket: Box<dyn LaneSocket>) {
+        self.add_lane(socket, 0, Vec::new());
+    }
+
+    /// On the standby `id`: sends all later frames for `voter` through `socket`.
+    ///
+    /// They may overtake frames on the bulk connection. Both sides treat that like a loss, which they detect and repair.
+    pub fn open_lane(&mut self, socket: Box<dyn LaneSocket>, id: MemberId, voter: MemberId) {
+        self.add_lane(socket, voter, id.to_le_bytes().to_vec());
+    }
+
+    fn add_lane(&mut self, socket: Box<dyn LaneSocket>, peer: MemberId, unsent: Vec<u8>) {
+        if self.lanes.scratch.is_empty() {
+            self.lanes.scratch = vec![0; READ_BYTES];
+        }
+        self.lanes.open.push(Lane {
+            peer,
+            socket,
+            received: Vec::new(),
+            unsent,
+            awaits_room: false,
+            is_broken: false,
+        });
+    }
+
+    /// The number of peers that have a lane.
+    pub fn lane_count(&self) -> usize {
+        self.lanes.open.iter().filter(|lane| lane.peer != 0).count()
+    }
+
+    /// Closes the lane of `peer`, or with `None` all lanes.
+    pub fn close_lanes(&mut self, now: Ms, peer: Option<MemberId>) {
+        for lane in &mut self.lanes.open {
+            lane.is_broken |= peer.is_none_or(|peer| peer == lane.peer);
+        }
+        self.remove_broken_lanes(now);
+    }
+
+    /// Handles the frames that have arrived on the lanes. Returns whether more may be waiting.
+    ///
+    /// `now` is called after the sockets are read. With an earlier time, a paused thread would record that a frame
+    /// arrived before it was sent.
+    pub fn read_lanes(&mut self, now: impl FnOnce() -> Ms) -> Result<bool, Fault> {
+        let Lanes { open, scratch } = &mut self.lanes;
+        let lengths = open.iter_mut().map(|lane| lane.read(scratch));
+        let Some(longest) = lengths.max() else {
+            return Ok(false);
+        };
+        let now = now();
+        for position in 0..self.lanes.open.len() {
+            self.receive_from_lane(now, position)?;
+        }
+        self.remove_broken_lanes(now);
+        Ok(longest == READ_BYTES)
+    }
+
+    fn receive_from_lane(&mut self, now: Ms, position: usize) -> Result<(), Fault> {
+        let mut bytes = std::mem::take(&mut self.lanes.open[position].received);
+        if self.lanes.open[position].peer == 0
+            && let Some(hello) = bytes.first_chunk()
+        {
+            self.identify_lane(position, MemberId::from_le_bytes(*hello));
+            bytes.drain(..size_of::<MemberId>());
+        }
+        let handled = match self.lanes.open[position].peer {
+            0 => 0,
+            peer => self.receive(now, peer, &bytes)?,
+        };
+        let lane = &mut self.lanes.open[position];
+        lane.received = if handled == 0 {
+            bytes
+        } else {
+            bytes.split_off(handled)
+        };
+        // A complete frame that is left needs the driver. Its sender resends it over the bulk connection.
+        let is_stuck = |length| length <= lane.received.len() || length > FRAME_BYTES_MAX;
+        lane.is_broken |= lane.peer != 0 && Frame::length(&lane.received).is_some_and(is_stuck);
+        Ok(())
+    }
+
+    /// The driver closes the lane of a peer that disconnects, so it must not be opened after that. A second lane of one
+    /// peer is refused, because the first may still hold frames. The standby asks again.
+    fn identify_lane(&mut self, position: usize, peer: MemberId) {
+        let leader = self.shard(0).and_then(|log| log.leader.as_ref());
+        let is_connected = leader.is_some_and(|leader| leader.followers().iter().any(|one| one.id == peer));
+        match is_connected && self.lanes.open.iter().all(|lane| lane.peer != peer) {
+            true => self.lanes.open[position].peer = peer,
+            false => self.lanes.open[position].is_broken = true,
+        }
+    }
+
+    /// Sends the frames of the peers that have a lane, and leaves the others in the outbox.
+    pub(super) fn write_lanes(&mut self, now: Ms) {
+        let (lanes, outbox) = (&mut self.lanes.open, &mut self.outbox);
+        for lane in lanes.iter_mut().filter(|lane| !lane.unsent.is_empty()) {
+            lane.is_broken |= lane.flush().is_err();
+        }
+        outbox.send_some(|to, frames| {
+            let lane = lanes.iter_mut().find(|lane| lane.peer == to);
+            lane.map(|lane| lane.send(std::mem::take(frames))).is_some()
+        });
+        self.remove_broken_lanes(now);
+        let full = self.lanes.open.iter().filter(|lane| lane.awaits_room);
+        let were_full = std::mem::replace(&mut self.outbox.full_lanes, full.map(|lane| lane.peer).collect());
+        if were_full
+            .iter()
+            .any(|peer| !self.outbox.full_lanes.contains(peer))
+        {
+            self.step_at.fill(AT_ONCE);
+        }
+    }
+
+    fn remove_broken_lanes(&mut self, now: Ms) {
+        while let Some(position) = self.lanes.open.iter().position(|lane| lane.is_broken) {
+            let Lane { peer, .. } = self.lanes.open.swap_remove(position);
+            for shard in (0..self.step_at.len() as u16).filter(|_| peer != 0) {
+                if let Some(log) = self.shard_mut(shard) {
+                    log.lane_closed(now, peer);
+                }
+            }
+        }
+    }
+}
+
+impl<M: Machine> ShardLog<M> {
+    /// Frames in both directions may be lost, as in a reconnect (rules R3 and X3).
+    fn lane_closed(&mut self, now: Ms, peer: MemberId) {
+        // A `Break` is an injected bug, which only the simulator enables.
+        if Break::LaneClosesSilently.is_on() {
+            return;
+        }
+        if let Some(progress) = self.leader.as_mut().and_then(|leader| leader.follower_mut(peer)) {
+            progress.disconnected(now);
+        } else if peer == self.leader_id {
+            self.own.leader_changed(now);
+        }
+    }
+}
