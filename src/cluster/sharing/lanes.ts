@@ -6,19 +6,18 @@
 import { rethrowBug } from '../../base/bugs.js';
 import { messageOf } from '../../base/kinds.js';
 import type { DiskThread } from '../../disk/disk-thread.js';
-import type { NativeLaneSocket } from '../../native/addon-log.js';
+import type { NativeLaneSocket, NativeLogs } from '../../native/addon-log.js';
 import type { Debug, MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
 import type { Network } from '../transport.js';
-import type { LogDriver } from '../worker/log-driver.js';
 
 /** The least time between two lanes of a standby. Meanwhile, the frame that closed a lane takes the bulk connection. */
 const REOPEN_MS = 1_000;
 
 /** Dependencies of {@link Lanes}. */
 export interface LanesDeps {
-  readonly logDriver: Pick<LogDriver, 'logs' | 'advanceSoon'>;
+  readonly logDriver: { readonly logs: NativeLogs; advanceSoon(): void };
   readonly disk: Pick<DiskThread, 'isRunning' | 'keepRunning'>;
   readonly network: Pick<Network, 'active' | 'isUp'>;
   readonly clock: Pick<Clock, 'now'>;
