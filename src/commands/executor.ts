@@ -83,16 +83,38 @@ export interface AttemptRunner<T> {
   hasGone?(): boolean;
 }
 
+/**
+ * Ends one wait of a Redis client, like an `AbortController` and its signal. Those are slow to create and to listen to,
+ * and a queue worker blocks once for each job.
+ */
+export class Cancellation {
+  /** The reply with which the wait was aborted. */
+  reason: string | undefined;
+  /** Set by the blocked client while it waits. */
+  onAbort: (() => void) | undefined;
+
+  /** Only the first call has an effect. */
+  abort(reason: string): void {
+    if (this.reason !== undefined) return;
+    this.reason = reason;
+    this.onAbort?.();
+  }
+
+  throwIfAborted(): void {
+    if (this.reason !== undefined) throw this.reason;
+  }
+}
+
 /** What ends a wait. */
-export interface WaitEnd {
+export interface WaitEnd<Signal = AbortSignal> {
   /** Milliseconds. `undefined`: no timeout. */
   readonly timeoutMs?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
+  readonly signal?: Signal | undefined;
 }
 
 /** Runs blocking commands, as `BlockedClients.wait` describes. */
-export interface BlockingExecutor<T = ReplyValue> {
-  wait(request: Request, runner: AttemptRunner<T>, end?: WaitEnd): Promise<T>;
+export interface BlockingExecutor<T = ReplyValue, Signal = AbortSignal> {
+  wait(request: Request, runner: AttemptRunner<T>, end?: WaitEnd<Signal>): Promise<T>;
 }
 
 /** The watched keys of a single transaction. It ends with either `commit` or `release`. */
@@ -164,7 +186,7 @@ export interface EncodedExecutor {
   /** A handle of all keyspaces of the store. Its reads are linearizable. */
   readonly handle: NativeHandle;
   /** The callers that are blocked by commands such as `BLPOP`. */
-  readonly blockedClients: BlockingExecutor<Encoded> & {
+  readonly blockedClients: BlockingExecutor<Encoded, Cancellation> & {
     /** Whether a blocked caller has to see the pushes, so that they cannot run in a native pipeline. */
     readonly awaitPushes: boolean;
     /** Ends all waits with `error`, and refuses further ones. */

@@ -28,7 +28,7 @@ import {
 import type { KeyspaceClock } from '../../native/keyspace-clock.js';
 import { type Waiter, wakeUpSocket } from '../../native/wake-up-socket.js';
 import { requestOf } from '../client-api.js';
-import { Attempt, type AttemptRunner, type Request, type WaitEnd } from '../executor.js';
+import { Attempt, type AttemptRunner, Cancellation, type Request, type WaitEnd } from '../executor.js';
 import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.js';
 import { LongTimer } from './long-timer.js';
 import { type Push, pushOf } from './pushes.js';
@@ -39,6 +39,8 @@ const RETRY_MS_MAX = 50;
 
 /** How long a timeout waits for the first attempt of a read. Without a leader, the wait still has to end. */
 const FIRST_ATTEMPT_MS = 1_000;
+
+type Signal = AbortSignal | Cancellation;
 
 /** Returns a runner for replies that are JavaScript values. */
 export function valueRunner(
@@ -91,7 +93,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   readonly #runner: AttemptRunner<T>;
   /** Whether an attempt can change the keyspace. */
   readonly #writes: boolean;
-  readonly #signal: AbortSignal | undefined;
+  readonly #signal: Signal | undefined;
   readonly #onEnd: (client: AnyBlockedClient) => void;
   /** Called after an attempt that may have moved an element to another key. */
   readonly #onAttempt: (request: Request) => void;
@@ -115,7 +117,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     request: BlockingRequest,
     runner: AttemptRunner<T>,
     writes: boolean,
-    signal: AbortSignal | undefined,
+    signal: Signal | undefined,
     onEnd: (client: AnyBlockedClient) => void,
     onAttempt: (request: Request) => void,
   ) {
@@ -137,7 +139,8 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     const { handle, format, database = 0 } = this.#runner;
     if (handle === undefined) throw new TypeError('a client can only wait for the keys of this process');
     this.#id = wakeUpSocket.add(handle, kind, database, keys, group ?? `${format} ${signature}`, this);
-    if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
+    if (this.#signal instanceof Cancellation) this.#signal.onAbort = this.#aborted;
+    else if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
     this.#clock = clock;
     if (timeoutMs !== undefined) this.#timer = this.#startTimer(timeoutMs, () => this.#timedOut());
     this.#try('first');
@@ -317,7 +320,8 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     if (this.#attempt !== undefined) this.#attempt.isIgnored = true;
     this.#timer?.clear();
     this.#repetition?.clear();
-    if (this.#signal !== undefined) unwatchAbort(this.#signal, this.#aborted);
+    if (this.#signal instanceof Cancellation) this.#signal.onAbort = undefined;
+    else if (this.#signal !== undefined) unwatchAbort(this.#signal, this.#aborted);
     this.#onEnd(this);
     wakeUpSocket.remove(id);
     end();
@@ -351,7 +355,7 @@ export class BlockedClients {
    *
    * Rejects with the error of the command, the reason of the signal, or the error passed to {@link refuse}.
    */
-  async wait<T>(request: Request, runner: AttemptRunner<T>, end?: WaitEnd): Promise<T> {
+  async wait<T>(request: Request, runner: AttemptRunner<T>, end?: WaitEnd<Signal>): Promise<T> {
     end?.signal?.throwIfAborted();
     const parsed = parseBlocking(request);
     if (parsed === undefined) return runner.run(request);

@@ -1,7 +1,7 @@
 /** Blocking commands of Redis clients. */
 
 import { nextTick } from '../../base/timers.js';
-import type { AttemptRunner, EncodedExecutor } from '../../commands/executor.js';
+import { type AttemptRunner, Cancellation, type EncodedExecutor } from '../../commands/executor.js';
 import type { Encoded } from '../../native/addon.js';
 import * as encode from '../../resp/codec/encode.js';
 import { decodeOrThrow } from '../../resp/codec/reply.js';
@@ -44,12 +44,13 @@ export function blockedRequest(
   const { protocol, database } = client;
   // The dispatcher has awaited all earlier requests, except for other waits from `HOLDFAST.BLOCK`, such as a `BLMOVE`.
   const mayHaveWrites = client.blocking.requests.size > 0;
+  const nothing = protocol === 2 ? '*-1\r\n' : '_\r\n';
   const runner: AttemptRunner<Encoded> = {
     handle: executor.handle,
     // A client that took over a patient attempt would lose its timeout.
     format: `RESP${protocol}${executor.isPatient ? ' patient' : ''}`,
     database,
-    nothing: protocol === 2 ? '*-1\r\n' : '_\r\n',
+    nothing,
     // The connection is blocked, so none of its writes can overtake a read at a barrier.
     run: (attempt) => executor.execute({ ...attempt, database, keepsOrder: false }, protocol, 'quickest'),
     findsNothing: (attempt, keys) => executor.findsNothing?.(attempt, keys, mayHaveWrites) ?? false,
@@ -57,22 +58,21 @@ export function blockedRequest(
     valueOf: decodeOrThrow,
     hasGone: () => client.connection.hasGone(),
   };
-  const controller = new AbortController();
-  const { signal } = controller;
+  const signal = new Cancellation();
   // If one of the functions below has aborted the wait, the reason of the signal is the reply.
   const reply = executor.blockedClients
     .wait(request, runner, { timeoutMs, signal })
     .catch((thrown) =>
-      signal.aborted && thrown === signal.reason ? String(thrown) : encode.failure(thrown),
+      signal.reason !== undefined && thrown === signal.reason ? signal.reason : encode.failure(thrown),
     );
   client.blocking.requests.add(request.argv);
   void reply.then(() => client.blocking.requests.delete(request.argv));
   const repliesLast = client.origin.isInProcess && executor.batch !== undefined;
   return {
     reply: repliesLast ? reply.then(afterOtherReplies) : reply,
-    unblock: (kind) => controller.abort(kind === 'TIMEOUT' ? runner.nothing : UNBLOCKED),
-    cancel: () => controller.abort(''),
-    stop: (error) => controller.abort(encode.failure(error)),
+    unblock: (kind) => signal.abort(kind === 'TIMEOUT' ? nothing : UNBLOCKED),
+    cancel: () => signal.abort(''),
+    stop: (error) => signal.abort(encode.failure(error)),
   };
 }
 

@@ -34,6 +34,14 @@ test('other requests run meanwhile, and each wait has its own reply', async () =
   await expectBytes('+OK\r\n(1\r\n_\r\n');
 });
 
+test('a wait can be ended while it still looks up the last id of its stream', async () => {
+  client.send(
+    request('HOLDFAST.BLOCK', '1', 'XREAD', 'BLOCK', '0', 'STREAMS', 's', '$') +
+      request('HOLDFAST.UNBLOCK', '1'),
+  );
+  await expectBytes('+OK\r\n+OK\r\n(1\r\n_\r\n');
+});
+
 test('errors of the command end the wait', async () => {
   await store.set('s', 'v');
   client.command('HOLDFAST.BLOCK', '1', 'BLPOP', 's', '0');
