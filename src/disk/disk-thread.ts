@@ -133,6 +133,8 @@ export class DiskThread {
   async closeLogs(): Promise<void> {
     this.#running?.disk.stopWaiting();
     await Promise.all([...this.#logs.values()].map((writer) => writer.close()));
+    // Only a new thread waits for resources again, so a lane must not keep this one.
+    this.keepRunning(false);
   }
 
   /** Moves the latencies of the recent syncs into the metrics. */

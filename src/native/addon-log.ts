@@ -190,7 +190,7 @@ export interface NativeLogs {
   acceptLane(socket: NativeLaneSocket): void;
   /** On the standby `id`: adds the lane to `voter`. Throws `IO`. */
   openLane(socket: NativeLaneSocket, id: number, voter: number): void;
-  /** Returns the number of peers that have a lane. A lane also closes by itself. */
+  /** Returns the number of processes to which this one has a lane. A lane also closes by itself. */
   laneCount(): number;
   /** Closes the lane of `peer`, or else all lanes. The next {@link advance} resends what they may have lost. */
   closeLanes(now: number, peer?: number): void;
@@ -219,7 +219,7 @@ export interface NativeLogCaller {
   waitAsLeaseholder(shard: number, id: number, at: number): void;
   /** F12: whether a read of this process has found an intent whose write it has not applied yet. */
   awaitsIntent(shard: number, now: number): boolean;
-  /** Wakes the shard worker, unless it has already taken the requests. */
+  /** Wakes the thread that advances the logs, unless it has already taken the requests. */
   wake(): void;
   /** Copies blocks of replies to `into`, and returns their size. Returns a larger block itself. */
   take(into: Buffer): number | Buffer | null;

@@ -110,7 +110,7 @@ impl<M: Machine> Logs<M> {
         });
     }
 
-    /// The number of peers that have a lane.
+    /// The number of processes to which this one has a lane.
     pub fn lane_count(&self) -> usize {
         self.lanes.open.iter().filter(|lane| lane.peer != 0).count()
     }
@@ -159,7 +159,7 @@ impl<M: Machine> Logs<M> {
         } else {
             bytes.split_off(handled)
         };
-        // A complete frame that is left needs the driver. Its sender resends it over the bulk connection.
+        // A complete frame that is left needs the driver. It counts as lost, and later frames take the bulk connection.
         let is_stuck = |length| length <= lane.received.len() || length > FRAME_BYTES_MAX;
         lane.is_broken |= lane.peer != 0 && Frame::length(&lane.received).is_some_and(is_stuck);
         Ok(())
@@ -210,7 +210,8 @@ impl<M: Machine> Logs<M> {
 }
 
 impl<M: Machine> ShardLog<M> {
-    /// Frames in both directions may be lost, as in a reconnect (rules R3 and X3).
+    /// Frames in both directions may be lost, as in a reconnect (rules R3 and X3). The standby resends after a backoff,
+    /// because the frame that has closed the lane may have been a refusal.
     fn lane_closed(&mut self, now: Ms, peer: MemberId) {
         // A `Break` is an injected bug, which only the simulator enables.
         if Break::LaneClosesSilently.is_on() {
@@ -219,7 +220,7 @@ impl<M: Machine> ShardLog<M> {
         if let Some(progress) = self.leader.as_mut().and_then(|leader| leader.follower_mut(peer)) {
             progress.disconnected(now);
         } else if peer == self.leader_id {
-            self.own.leader_changed(now);
+            self.own.refused(now);
         }
     }
 }

@@ -7,7 +7,7 @@ use std::fmt;
 
 /// The disk requests of one log, and how many of them have completed.
 ///
-/// Only the shard worker adds requests, and the disk thread completes them in order. So a request's position, starting
+/// The disk thread completes the requests in the order in which they were added. So a request's position, starting
 /// at 1, serves as its sequence number, and a single counter reports all progress.
 pub struct LogQueue<T> {
     requests: Queue<T>,
@@ -44,8 +44,13 @@ impl<T> LogQueue<T> {
     /// the leader instead, which stops appending and limits what it sends to each follower.
     pub fn add(&self, request: T, bytes: u64) -> u64 {
         self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let number = self.added.fetch_add(1, Ordering::Relaxed) + 1;
-        self.requests.add([request]);
+        // The queue numbers the request under its lock. Otherwise the worker could slip a request in while a borrower
+        // adds an entry, and finishing that request would count the unwritten entry as durable.
+        let mut number = 0;
+        self.requests.add(std::iter::once_with(|| {
+            number = self.added.fetch_add(1, Ordering::Relaxed) + 1;
+            request
+        }));
         number
     }
 

@@ -38,7 +38,10 @@ export class Loan {
    */
   begin(): boolean {
     const { logs, clock, alarm, hasBorrower } = this.#deps;
-    if (!hasBorrower() || alarm.atMs > clock.now() + this.#lengthMsMax) return false;
+    if (!hasBorrower()) return false;
+    const lengthMs = alarm.atMs - clock.now();
+    // An overdue timer may have a call to time out. Until it fires, a borrower would hand the logs straight back.
+    if (lengthMs <= 0 || lengthMs > this.#lengthMsMax) return false;
     const timeoutAtMs = logs.lend(clock.isWallAccepted());
     if (timeoutAtMs === null) return false;
     this.isActive = true;

@@ -116,7 +116,7 @@ impl LogCaller {
         !self.awaited_intents(shard, now).is_empty()
     }
 
-    /// Wakes the shard worker, unless it has already taken the requests.
+    /// Wakes the thread that advances the logs, unless it has already taken the requests.
     #[napi(catch_unwind)]
     pub fn wake(&self) {
         self.mailbox.requests.wake();

@@ -120,6 +120,11 @@ pub fn logs_open(machine: Option<u32>, is_stepped: bool) -> Result<Logs, Refused
 }
 
 impl Logs {
+    /// Reads the lease clock again, which the driver has read as `now`.
+    pub(super) fn now_after(&self, now: f64) -> f64 {
+        if self.is_stepped { now } else { boottime_ms() }
+    }
+
     fn stop_listening(&mut self) {
         self.set_poller(None);
         self.shared.loan().set_wake_worker(None);
@@ -217,18 +222,21 @@ impl Logs {
         leaves_requests: Option<bool>,
     ) -> Result<f64, Refused> {
         let is_late = is_late_from_now();
-        let time = Time {
-            now,
-            wall_ms,
-            is_wall_accepted,
-        };
         self.shared.with(|state| {
             if leaves_requests != Some(true) {
                 state.logs.take_requests(now);
             }
-            let has_input = state
-                .logs
-                .read_lanes(|| if self.is_stepped { now } else { boottime_ms() })?;
+            // The step must not be earlier than the frames that it acts on, or a probe that they cause would not be due.
+            let mut read_at = now;
+            let has_input = state.logs.read_lanes(|| {
+                read_at = self.now_after(now);
+                read_at
+            })?;
+            let time = Time {
+                now: read_at,
+                wall_ms: wall_ms + (read_at - now),
+                is_wall_accepted,
+            };
             let step_at = state.logs.advance(time, || !self.is_stepped && is_late())?;
             Ok(if has_input { AT_ONCE } else { step_at })
         })

@@ -1,6 +1,6 @@
 //! The queues between the callers' threads and the shard worker. One mailbox serves all shards of a store, so that the
 //! requests of one event loop turn need a single wake-up. The callers limit their pending requests, which bounds the
-//! queues in both directions.
+//! queues in both directions. During a loan, the borrowers take the place of the worker (rule G11).
 //!
 //! ```text
 //! block of replies: shard u16, length u32, outcomes      with the request ids of the caller as their numbers
