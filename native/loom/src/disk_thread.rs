@@ -23,7 +23,7 @@ struct Shared {
     requests: u64,
 }
 
-fn raising(signal: &Arc<Signal>) -> Option<Wake> {
+pub fn raising(signal: &Arc<Signal>) -> Option<Wake> {
     let signal = signal.clone();
     Some(Box::new(move || signal.raise()))
 }

@@ -7,6 +7,10 @@ mod disk_thread;
 #[cfg(test)]
 mod keyspace;
 #[cfg(test)]
+mod lending;
+#[cfg(test)]
+mod poller;
+#[cfg(test)]
 mod sync;
 
 #[cfg(test)]
@@ -20,6 +24,10 @@ mod queue;
 #[cfg(test)]
 #[path = "../../src/log/log_queue.rs"]
 mod log_queue;
+
+#[cfg(test)]
+#[path = "../../src/log/loan.rs"]
+mod loan;
 
 #[cfg(test)]
 #[path = "../../src/keyspace/dirty_keys.rs"]
