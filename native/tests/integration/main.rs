@@ -5,7 +5,10 @@
 mod disk;
 mod hammer;
 mod instant;
+mod log;
 mod log_files;
+#[cfg(target_os = "linux")]
+mod poller;
 #[cfg(holdfast_system_heap)]
 mod race;
 mod replay;
