@@ -8,7 +8,7 @@
 
 use super::breaks::Break;
 use super::frames::Frame;
-use super::{AT_ONCE, Fault, Logs, Machine, MemberId, Ms, ShardLog};
+use super::{AT_ONCE, Fault, Logs, Machine, MemberId, Ms, ShardLog, Time};
 use std::io::{self, ErrorKind::WouldBlock};
 
 /// The most that one call reads from a lane. By default, Linux buffers less.
@@ -81,6 +81,18 @@ impl Lane {
 pub(super) struct Lanes {
     open: Vec<Lane>,
     scratch: Vec<u8>,
+    /// When the lanes were read, until the next [`Logs::advance`].
+    read_at: Option<Ms>,
+}
+
+impl Lanes {
+    /// The driver reads its clocks before the lanes are read. A rejection or a closed lane makes a probe due at that later
+    /// time. A step with the driver's time would skip the probe, and nothing schedules another step for it.
+    pub(super) fn catch_up(&mut self, time: Time) -> Time {
+        let now = self.read_at.take().map_or(time.now, |at| at.max(time.now));
+        let wall_ms = time.wall_ms + (now - time.now);
+        Time { now, wall_ms, ..time }
+    }
 }
 
 impl<M: Machine> Logs<M> {
@@ -128,12 +140,13 @@ impl<M: Machine> Logs<M> {
     /// `now` is called after the sockets are read. With an earlier time, a paused thread would record that a frame
     /// arrived before it was sent.
     pub fn read_lanes(&mut self, now: impl FnOnce() -> Ms) -> Result<bool, Fault> {
-        let Lanes { open, scratch } = &mut self.lanes;
+        let Lanes { open, scratch, .. } = &mut self.lanes;
         let lengths = open.iter_mut().map(|lane| lane.read(scratch));
         let Some(longest) = lengths.max() else {
             return Ok(false);
         };
         let now = now();
+        self.lanes.read_at = Some(now);
         for position in 0..self.lanes.open.len() {
             self.receive_from_lane(now, position)?;
         }

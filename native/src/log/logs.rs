@@ -136,6 +136,7 @@ impl<M: Machine> Logs<M> {
     /// Runs one step in each shard that has work, stopping early if `is_late`. Then wakes the disk thread and the
     /// callers that have replies, and writes the lanes. Returns when to call this method again, unless another call comes first.
     pub fn advance(&mut self, time: Time, is_late: impl Fn() -> bool) -> Result<Ms, Fault> {
+        let time = self.lanes.catch_up(time);
         self.find_finished_writes();
         let (count, mut has_stepped) = (self.shards.len(), false);
         for shard in (self.first..count).chain(0..self.first) {

@@ -113,3 +113,12 @@ fn a_lane_that_closes_while_it_is_full_does_not_hold_back_the_bulk_connection() 
     assert!(socket.is_dropped());
     assert_eq!(entry_counts(&voter.advance()), [1]);
 }
+
+#[test]
+fn a_probe_is_not_delayed_if_the_driver_read_its_clock_before_the_lanes() {
+    let (mut voter, socket) = Process::voter_with_lane();
+    socket.wire().is_at_end = true;
+    voter.logs.read_lanes(|| voter.now + 0.001).unwrap();
+    voter.logs.advance(voter.time(), || false).unwrap();
+    assert_eq!(voter.logs.outbox.next_receiver(), Some(STANDBY));
+}
