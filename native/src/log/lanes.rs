@@ -54,7 +54,7 @@ impl Lane {
             Err(error) if error.kind() == WouldBlock => 0,
             result => result?,
         };
-        self.unsent = self.unsent.split_off(written);
+        self.unsent.drain(..written);
         let awaits = !self.unsent.is_empty();
         if std::mem::replace(&mut self.awaits_room, awaits) == awaits {
             return Ok(());
