@@ -1,4 +1,5 @@
 //! Passes any frames to the log of a leader, a follower or a non-host, which applies its entries to a real state machine.
+//! The frames arrive over the bulk connection, or in any pieces over a lane.
 #![no_main]
 
 use arbitrary::{Arbitrary, Unstructured};
@@ -6,14 +7,16 @@ use holdfast::keyspace::Keyspace;
 use holdfast::keyspace::registry::{self, Registered};
 use holdfast::log::frames::{self, Frame, Message};
 use holdfast::log::{
-    AT_ONCE, AbandonCode, Call, Condition, Conditions, DiskQueue, EntryId, EntryKind, Fault, Index, Limits,
-    Logs, Machine, Mailbox, Options, Room, ShardLog, Submission, Supply, Time, Voters,
+    AT_ONCE, AbandonCode, Call, Condition, Conditions, DiskQueue, EntryId, EntryKind, Fault, Index,
+    LaneSocket, Limits, Logs, Machine, Mailbox, Options, Room, ShardLog, Submission, Supply, Time, Voters,
 };
 use holdfast::state_machine::{EntryPayload, Outcome, Outcomes, SessionId, StateMachine, mark_entry};
 use holdfast::version;
 use holdfast_fuzz::log_frames::{Body, Number, SELF, Scene, WALL_MS, request, sized};
 use libfuzzer_sys::fuzz_target;
+use std::io::{self, ErrorKind::WouldBlock, Read};
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 
 /// The other voters. The first one leads unless the receiver does.
 const PEERS: [u64; 2] = [2, 3];
@@ -77,6 +80,41 @@ impl Machine for State {
     }
 }
 
+/// The log's end of a lane. Each read returns one piece.
+struct Socket {
+    pieces: Receiver<Vec<u8>>,
+    /// The most that one write takes. With 0, the lane stays full.
+    write_bytes: usize,
+}
+
+impl LaneSocket for Socket {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        match self.pieces.try_recv() {
+            Ok(piece) => piece.as_slice().read(bytes),
+            Err(TryRecvError::Empty) => Err(WouldBlock.into()),
+            Err(TryRecvError::Disconnected) => Ok(0),
+        }
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match self.write_bytes {
+            0 => Err(WouldBlock.into()),
+            most => Ok(bytes.len().min(most)),
+        }
+    }
+
+    fn await_room(&mut self, _: bool) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The other end of a lane.
+struct Lane {
+    pieces: Sender<Vec<u8>>,
+    /// The lengths of the pieces, less one, which repeat.
+    lengths: [u8; 3],
+}
+
 #[derive(Debug, Arbitrary)]
 enum Step {
     /// A frame with a correct checksum. `damage` replaces a byte of the body, or cuts the body off there.
@@ -95,12 +133,21 @@ enum Step {
     },
     Persist,
     Compact,
+    /// Ends the lane, and opens another one. It carries the bytes of the first peer until the log closes it.
+    Lane {
+        /// The id in the hello. Without one, the receiver is the standby.
+        hello: Option<Number>,
+        lengths: [u8; 3],
+        write_bytes: u8,
+    },
+    EndLane,
 }
 
 /// The part of the shard worker that the log needs.
 struct Driver {
     logs: Logs<State>,
     mailbox: Arc<Mailbox>,
+    lane: Option<Lane>,
     term: u64,
     now: f64,
 }
@@ -133,6 +180,7 @@ impl Driver {
         let mut driver = Driver {
             logs: Logs::new(mailbox.clone()),
             mailbox,
+            lane: None,
             term: 2,
             now: 0.0,
         };
@@ -182,8 +230,11 @@ impl Driver {
         format!("{entries:?} {parts:?}")
     }
 
-    /// Returns whether the log has taken anything.
+    /// Returns whether the log or a lane has taken anything.
     fn offer(&mut self, from: u64, bytes: &[u8]) -> Result<bool, Fault> {
+        if from == PEERS[0] && self.send_over_lane(bytes)? {
+            return Ok(true);
+        }
         let before = self.state();
         let is_taken = self.logs.receive(self.now, from, bytes)? > 0;
         assert!(
@@ -191,6 +242,53 @@ impl Driver {
             "a refused frame has an effect"
         );
         Ok(is_taken)
+    }
+
+    fn open_lane(
+        &mut self,
+        hello: Option<Number>,
+        lengths: [u8; 3],
+        write_bytes: usize,
+    ) -> Result<(), Fault> {
+        self.end_lane()?;
+        let (sender, pieces) = channel();
+        let socket = Box::new(Socket { pieces, write_bytes });
+        self.lane = Some(Lane {
+            pieces: sender,
+            lengths,
+        });
+        match hello {
+            Some(id) => {
+                self.logs.accept_lane(socket);
+                self.send_over_lane(&id.near(PEERS[0]).to_le_bytes())?;
+            }
+            None => self.logs.open_lane(socket, SELF, PEERS[0]),
+        }
+        Ok(())
+    }
+
+    fn end_lane(&mut self) -> Result<(), Fault> {
+        self.lane = None;
+        self.logs.read_lanes(|| self.now)?;
+        assert_eq!(self.logs.lane_count(), 0, "a lane is open after its end");
+        Ok(())
+    }
+
+    /// Returns false if there is no lane, or if the log has closed it before the last piece.
+    fn send_over_lane(&mut self, mut bytes: &[u8]) -> Result<bool, Fault> {
+        let Some(Lane { pieces, lengths }) = &mut self.lane else {
+            return Ok(false);
+        };
+        while !bytes.is_empty() {
+            lengths.rotate_left(1);
+            let (piece, rest) = bytes.split_at(bytes.len().min(usize::from(lengths[0]) + 1));
+            if pieces.send(piece.to_vec()).is_err() {
+                return Ok(false);
+            }
+            self.logs.read_lanes(|| self.now)?;
+            bytes = rest;
+        }
+        Ok(true)
     }
 
     /// Tries each parser that the driver calls for the frames that the log has left to it.
@@ -279,6 +377,12 @@ impl Driver {
                 let entries = &mut self.log().entries;
                 entries.compact(entries.applied())?;
             }
+            Step::Lane {
+                hello,
+                lengths,
+                write_bytes,
+            } => self.open_lane(hello, lengths, write_bytes.into())?,
+            Step::EndLane => self.end_lane()?,
         }
         self.advance()
     }
