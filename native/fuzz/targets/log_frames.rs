@@ -449,6 +449,8 @@ fuzz_target!(|bytes: &[u8]| {
         .take(STEPS_MAX);
     // A leader that contradicts a commit looks like one after a power failure of a majority (rule P4).
     if let Err(fault) = steps.try_for_each(|step| driver.step(step)) {
-        assert_eq!(fault.code, "LOST_STATE", "{}", fault.message);
+        // A leader that replaces its own entries within a term can shorten the log below what it has proved to match.
+        let is_forged = fault.message == "commit stays within the log";
+        assert!(fault.code == "LOST_STATE" || is_forged, "{}", fault.message);
     }
 });

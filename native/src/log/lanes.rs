@@ -224,7 +224,8 @@ impl<M: Machine> Logs<M> {
 
 impl<M: Machine> ShardLog<M> {
     /// Frames in both directions may be lost, as in a reconnect (rules R3 and X3). The standby resends after a backoff,
-    /// because the frame that has closed the lane may have been a refusal.
+    /// because the frame that has closed the lane may have been a refusal. An idle standby must not back off, or a voter
+    /// that keeps refusing its lane would delay its next write by seconds.
     fn lane_closed(&mut self, now: Ms, peer: MemberId) {
         // A `Break` is an injected bug, which only the simulator enables.
         if Break::LaneClosesSilently.is_on() {
@@ -232,7 +233,7 @@ impl<M: Machine> ShardLog<M> {
         }
         if let Some(progress) = self.leader.as_mut().and_then(|leader| leader.follower_mut(peer)) {
             progress.disconnected(now);
-        } else if peer == self.leader_id {
+        } else if peer == self.leader_id && self.own.session.is_awaited() {
             self.own.refused(now);
         }
     }

@@ -222,21 +222,16 @@ impl Logs {
         leaves_requests: Option<bool>,
     ) -> Result<f64, Refused> {
         let is_late = is_late_from_now();
+        let time = Time {
+            now,
+            wall_ms,
+            is_wall_accepted,
+        };
         self.shared.with(|state| {
             if leaves_requests != Some(true) {
                 state.logs.take_requests(now);
             }
-            // The step must not be earlier than the frames that it acts on, or a probe that they cause would not be due.
-            let mut read_at = now;
-            let has_input = state.logs.read_lanes(|| {
-                read_at = self.now_after(now);
-                read_at
-            })?;
-            let time = Time {
-                now: read_at,
-                wall_ms: wall_ms + (read_at - now),
-                is_wall_accepted,
-            };
+            let has_input = state.logs.read_lanes(|| self.now_after(now))?;
             let step_at = state.logs.advance(time, || !self.is_stepped && is_late())?;
             Ok(if has_input { AT_ONCE } else { step_at })
         })

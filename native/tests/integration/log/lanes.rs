@@ -93,12 +93,24 @@ fn a_standby_resends_its_requests_over_the_bulk_connection_after_the_end_of_its_
     socket.receive(&acknowledgement(TERM)[..20]);
     assert_eq!(standby.advance(), []);
     socket.wire().is_at_end = true;
+    assert_eq!(standby.advance(), []);
+    standby.now += 20.0;
     let resent = standby.advance();
     assert!(socket.is_dropped() && Frame::split(&resent).is_some());
     assert_eq!(
         socket.wire().output,
         [&STANDBY.to_le_bytes()[..], &resent].concat()
     );
+}
+
+#[test]
+fn closed_lanes_do_not_delay_the_next_request_of_an_idle_standby() {
+    let (mut standby, socket) = (Process::new(STANDBY), Socket::default());
+    standby.logs.open_lane(Box::new(socket.clone()), STANDBY, VOTER);
+    socket.wire().is_at_end = true;
+    standby.advance();
+    standby.request();
+    assert!(Frame::split(&standby.advance()).is_some());
 }
 
 #[test]
