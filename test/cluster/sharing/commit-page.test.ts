@@ -1,13 +1,12 @@
 /** The standbys of a sole voter read through its commit page, and otherwise under read leases (rules F9 to F12). */
-import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
 import type { StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import type { ReadCounts } from '../../../src/native/addon-read-lease.js';
-import { buildFaultLibrary } from '../../chaos/machines.js';
 import { has, UNSHARE, underFilter } from '../../support/capabilities.js';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
+import { freePeers } from '../../support/cluster.js';
 import type { PeerProcess } from '../../support/processes.js';
 import { expectEachWriteOnce, firstShard, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
 
@@ -69,11 +68,14 @@ function untilReadsFail(standby: PeerProcess): Promise<void> {
   );
 }
 
-/** Returns a process's mappings of commit pages, and its descriptors of pages and sockets. */
+/** Returns a process's mappings of commit pages, and its descriptors of pages, sockets and pollers. */
 function resourcesOf({ pid }: PeerProcess): { mappings: string[]; descriptors: string[] } {
   const mappings = readFileSync(`/proc/${pid}/maps`, 'utf8').match(/memfd:holdfast/g) ?? [];
   const targets = readdirSync(`/proc/${pid}/fd`).map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`));
-  return { mappings, descriptors: targets.filter((target) => /^socket:|memfd:holdfast/.test(target)) };
+  return {
+    mappings,
+    descriptors: targets.filter((target) => /^socket:|eventpoll|memfd:holdfast/.test(target)),
+  };
 }
 
 describe.runIf(has('Linux'))('a commit page', () => {
@@ -177,16 +179,12 @@ describe.runIf(has('Linux'))('a commit page', () => {
 type Three = [PeerProcess, PeerProcess, PeerProcess];
 
 /** Starts an active process whose syncs take 30 ms longer, and two standbys. All have an ioredis client. */
-async function withSlowSyncs(workers: Workers, folder: string): Promise<Three> {
-  const [library, faults] = [join(folder, 'faulty-system.so'), join(folder, 'faults')];
-  buildFaultLibrary(library);
-  writeFileSync(faults, Int32Array.of(0, 0));
-  const active = await workers.start({}, workers.spawn(['env', `LD_PRELOAD=${library}`, `FAULTS=${faults}`]));
+async function withSlowSyncs(workers: Workers): Promise<Three> {
+  const { worker: active, delaySyncs } = await workers.startWithFaultyDisk();
   const standbys = await workers.startTogether(2);
   for (const worker of [active, ...standbys]) await worker.ask('throughIoredis', 'PING');
   for (const standby of standbys) await untilReadsPage(standby);
-  // Truncating the file would end the process, which has mapped it.
-  writeFileSync(faults, Int32Array.of(30), { flag: 'r+' });
+  delaySyncs(30);
   return [active, ...standbys] as Three;
 }
 
@@ -202,9 +200,8 @@ describe.runIf(has('Linux'))('a write intent', () => {
       ],
     ],
   ])('makes a read through ioredis wait for a write that another process %s', async (_, earlier) => {
-    using folder = temporaryDirectory();
     await using workers = new Workers();
-    const all = await withSlowSyncs(workers, folder.path);
+    const all = await withSlowSyncs(workers);
     const pairs = all.flatMap((writer) =>
       all.filter((one) => one !== writer).map((reader) => ({ writer, reader })),
     );
@@ -221,9 +218,8 @@ describe.runIf(has('Linux'))('a write intent', () => {
   });
 
   test('is stored for a transaction whose EXEC waits behind a read', async () => {
-    using folder = temporaryDirectory();
     await using workers = new Workers();
-    const [active, writer, reader] = await withSlowSyncs(workers, folder.path);
+    const [active, writer, reader] = await withSlowSyncs(workers);
     for (let round = 0; round < 5; round++) {
       await active.ask('beginThroughIoredis', 'hot', 'INCR', 'hot');
       for (const argv of [['GET', 'hot'], ['MULTI'], ['SET', `key:${round}`, 'new']])
@@ -247,9 +243,8 @@ describe.runIf(has('Linux'))('a write intent', () => {
   });
 
   test('does not hold up the read behind which its write is waiting', async () => {
-    using folder = temporaryDirectory();
     await using workers = new Workers();
-    const [active] = await withSlowSyncs(workers, folder.path);
+    const [active] = await withSlowSyncs(workers);
     const barriers = async () => (await readCounts(active))[0]?.barrier ?? 0;
     const before = await barriers();
     const rounds = 10;

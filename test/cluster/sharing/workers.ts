@@ -1,7 +1,9 @@
 /** Real processes that open the same directory. */
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { OpenOptions, StoreStatus } from 'holdfast';
 import { expect, vi } from 'vitest';
+import { buildFaultLibrary } from '../../chaos/machines.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
 import { assertEachWriteOnce, type HammerResult, PeerProcess } from '../../support/processes.js';
 
@@ -33,6 +35,17 @@ export class Workers implements AsyncDisposable {
     await worker.ask('open', { ...this.#options, ...own, dir: this.dir });
     this.running.add(worker);
     return worker;
+  }
+
+  /** Like {@link start}. After `delaySyncs`, each sync of the process takes `ms` longer. Needs Linux. */
+  async startWithFaultyDisk(): Promise<{ worker: PeerProcess; delaySyncs(ms: number): void }> {
+    const library = join(this.#temporary.path, 'faulty-system.so');
+    const faults = join(this.#temporary.path, 'faults');
+    buildFaultLibrary(library);
+    writeFileSync(faults, Int32Array.of(0, 0));
+    const worker = await this.start({}, this.spawn(['env', `LD_PRELOAD=${library}`, `FAULTS=${faults}`]));
+    // Truncating the file would end the process, which has mapped it.
+    return { worker, delaySyncs: (ms) => writeFileSync(faults, Int32Array.of(ms), { flag: 'r+' }) };
   }
 
   /** Starts processes that call `open()` at the same moment. */

@@ -1,0 +1,75 @@
+// Opens the directory in a thread, and ends that thread in the middle of its writes: by close(), by terminate(), and last
+// by process.exit(). Prints the last acknowledged count. Fails if a write is lost, or a thread or descriptor is left.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readdirSync, readFileSync, writeSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+
+const SLOW_INCR = "for i = 1, 100000 do end return redis.call('INCR', KEYS[1])";
+
+function threadNames() {
+  try {
+    return readdirSync('/proc/self/task').map((id) =>
+      readFileSync(`/proc/self/task/${id}/comm`, 'utf8').trim(),
+    );
+  } catch {
+    // A thread has exited between the two reads.
+    return threadNames();
+  }
+}
+
+/** The cron thread outlives the last store by two seconds. */
+const threads = () => threadNames().filter((name) => name !== 'holdfast-cron');
+const descriptors = () => readdirSync('/proc/self/fd');
+
+async function until(what, isDone) {
+  for (const endMs = performance.now() + 15_000; !isDone(); await sleep(2))
+    assert(performance.now() < endMs, `waited in vain until ${what}`);
+}
+
+async function write({ dir, acknowledged }) {
+  const { open } = await import('holdfast');
+  const store = await open({ dir });
+  assert(Number(await store.get('n')) >= acknowledged[0], 'an acknowledged write is lost');
+  parentPort.once('message', () => store.close());
+  try {
+    for (;;) {
+      Atomics.store(acknowledged, 0, await store.incr('n'));
+      Atomics.store(acknowledged, 0, await store.call('EVAL', SLOW_INCR, 1, 'n'));
+    }
+  } catch (error) {
+    if (error.code !== 'CLOSED') throw error;
+  }
+}
+
+async function startWriter(dir, acknowledged) {
+  const writer = new Worker(new URL(import.meta.url), { workerData: { dir, acknowledged } });
+  // A standby has a disk thread only while it has a lane.
+  await until('the disk thread runs', () => threads().includes('holdfast-disk'));
+  const count = Atomics.load(acknowledged, 0) + 30;
+  await until('writes are acknowledged', () => Atomics.load(acknowledged, 0) > count);
+  return writer;
+}
+
+async function main(dir) {
+  const acknowledged = new Int32Array(new SharedArrayBuffer(4));
+  const close = (writer) => {
+    writer.postMessage('close');
+    return once(writer, 'exit');
+  };
+  let first;
+  for (const end of [close, (writer) => writer.terminate(), close]) {
+    await end(await startWriter(dir, acknowledged));
+    await until('no native thread is left', () => !threads().some((name) => name.startsWith('holdfast-')));
+    // Node.js keeps some threads and descriptors after their first use.
+    first ??= { threads: threads().length, descriptors: descriptors().length };
+    await until('no worker thread is left', () => threads().length <= first.threads);
+    await until('no descriptor is left', () => descriptors().length <= first.descriptors);
+  }
+  await startWriter(dir, acknowledged);
+  process.on('exit', () => writeSync(1, String(Atomics.load(acknowledged, 0))));
+  process.exit();
+}
+
+await (isMainThread ? main(process.argv[2]) : write(workerData));
