@@ -21,6 +21,7 @@ import { type Defect, receives, replace, replaceGetter, rules } from './defect.j
 import { EVENT_DEFECTS } from './events/breaks.js';
 import { LIFECYCLE_DEFECTS } from './lifecycle-breaks.js';
 import { LIST_DEFECTS } from './lists/breaks.js';
+import { LOAN_DEFECTS } from './loan-breaks.js';
 import { LOG_DEFECTS } from './log-breaks.js';
 import { PARTIAL_MODE_DEFECTS } from './partial-breaks.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
@@ -304,6 +305,7 @@ const defects = {
   ...LOG_DEFECTS,
   ...READ_LEASE_DEFECTS,
   ...COMMIT_PAGE_DEFECTS,
+  ...LOAN_DEFECTS,
   ...REPLAY_DEFECTS,
   ...SHARING_DEFECTS,
   ...LIFECYCLE_DEFECTS,

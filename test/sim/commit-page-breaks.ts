@@ -6,7 +6,7 @@ import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
 import { native } from '../../src/native/addon.js';
 import { Raft } from '../../src/raft/raft.js';
 import { RELIABLE_PAGES } from './commit-pages.js';
-import { type Defect, replace, replaceGetter, together } from './defect.js';
+import { type Defect, during, replace, replaceGetter, together } from './defect.js';
 import { SCENARIOS } from './scenarios.js';
 import { VirtualStateMachine } from './state-machine.js';
 import { switchOn } from './switches.js';
@@ -20,20 +20,6 @@ const STALE_READ = /fresh read through a commit page/;
 
 /** A time that no lease clock reaches. */
 const NEVER_MS = 1e12;
-
-/** Runs `method` of `target` with a defect that is not installed at other times. */
-function during<T extends object>(target: T, method: keyof T, install: () => () => void): () => void {
-  return replace(target, method, (original) => {
-    return function (this: T, ...args: unknown[]) {
-      const restore = install();
-      try {
-        return (original as (...args: unknown[]) => unknown).apply(this, args);
-      } finally {
-        restore();
-      }
-    } as T[keyof T];
-  });
-}
 
 export const COMMIT_PAGE_DEFECTS = {
   'page-marks-after-apply': {

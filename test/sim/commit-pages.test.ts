@@ -47,7 +47,7 @@ describe('simulated standbys', UNTIMED, () => {
   it('replay exactly with pages, intents and failing requests', async () => {
     const pages = { share: 1, delayMs: 5, failureChance: 0.1, losesIntents: false };
     const swarm = { peers: 1, sharing: { waiting: 2, isGentle: false, pages } };
-    const run = () => runSchedule(1, { flavour: 'sharedDirectory', swarm, faultsMsMax: 1_000 });
+    const run = () => runSchedule(1, { flavour: 'busySharedDirectory', swarm, faultsMsMax: 1_000 });
     using attach = vi.spyOn(CommitPageDriver.prototype, 'attach');
     expect(repeatable(await run())).toEqual(repeatable(await run()));
     expect(attach).toHaveBeenCalled();

@@ -4,6 +4,7 @@ import type { PageOffer } from '../../src/cluster/sharing/commit-pages.js';
 import type { NativeCommitPages, PageRequest } from '../../src/native/addon-read-lease.js';
 import { check } from './checkers/violation.js';
 import type { Clocks } from './clocks.js';
+import type { LaneEnd } from './loans.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
 import type { Random } from './random.js';
@@ -111,11 +112,18 @@ export class Pages {
     let offer: PageOffer | undefined;
     let arrivesAt = Number.POSITIVE_INFINITY;
     let isClosed = false;
+    let lane: LaneEnd | undefined;
+    const close = () => {
+      isClosed = true;
+      offer?.pages.close();
+      lane?.close();
+    };
     // The active process cannot tell that the standby has given up, so it still opens its pages.
     const reply = () => {
       offer = active.peer === host ? active.run?.shards.offerPages() : undefined;
       arrivesAt = scheduler.now + random.around(this.swarm.delayMs);
-      if (isClosed) offer?.pages.close();
+      if (offer !== undefined) lane = this.#offerLane(active, standby);
+      if (isClosed) close();
     };
     if (!this.#fails()) active.after(random.around(this.swarm.delayMs), 'io', reply);
     return {
@@ -125,13 +133,19 @@ export class Pages {
         return this.#watched(standby, offer.pages);
       },
       laneSocket() {
-        throw new HoldfastError('IO', 'this schedule has no lanes');
+        if (lane === undefined) throw new HoldfastError('IO', 'this schedule has no lanes');
+        return lane.take();
       },
-      close() {
-        isClosed = true;
-        offer?.pages.close();
-      },
+      close,
     };
+  }
+
+  /** Lets the active process keep its end of the connection, and returns the standby's end (rule G13). */
+  #offerLane(active: Process, standby: Process): LaneEnd | undefined {
+    const [own, other] = this.#world.loans?.connect(active, standby) ?? [];
+    if (own !== undefined) active.worker.acceptLane(own.take);
+    own?.close();
+    return other;
   }
 
   #fails(): boolean {

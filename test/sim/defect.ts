@@ -66,6 +66,22 @@ export function together(...restores: readonly (() => void)[]): () => void {
   };
 }
 
+/** Runs a method or getter of `target` with a defect that is not installed at other times. */
+export function during<T extends object>(target: T, name: keyof T, install: () => () => void): () => void {
+  const original = Object.getOwnPropertyDescriptor(target, name) ?? {};
+  const kind = original.get === undefined ? 'value' : 'get';
+  function broken(this: T, ...args: unknown[]) {
+    const restore = install();
+    try {
+      return original[kind].apply(this, args);
+    } finally {
+      restore();
+    }
+  }
+  Object.defineProperty(target, name, { ...original, [kind]: broken });
+  return () => void Object.defineProperty(target, name, original);
+}
+
 /** Changes each message as it arrives. `Raft.step` would miss the ones that the native log takes. */
 export function receives(change: (message: FullMessage, raft: Raft, now: Milliseconds) => FullMessage) {
   return () =>

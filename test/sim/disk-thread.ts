@@ -36,6 +36,7 @@ export class VirtualDiskThread extends DiskThread {
   #native: NativeDisk | undefined;
   /** What the device has seen during the current native call. A violation could not be thrown through that call. */
   readonly #seen: (() => void)[] = [];
+  #openLogs = 0;
   #writtenBytes = 0;
   /** Whether the writer may have events although no round begins. */
   #mayHaveEvents = false;
@@ -57,7 +58,16 @@ export class VirtualDiskThread extends DiskThread {
     ...[location, ...rest]: Parameters<DiskThread['open']>
   ): ReturnType<DiskThread['open']> {
     const { shard, dir } = location;
-    const opened = await super.open(location, ...rest);
+    this.#openLogs++;
+    const opened = await super.open(location, ...rest).catch((error) => {
+      this.#openLogs--;
+      throw error;
+    });
+    const receive = opened.writer.receive.bind(opened.writer);
+    opened.writer.receive = (event) => {
+      if (event.event === 'closed') this.#openLogs--;
+      receive(event);
+    };
     const durable = this.#disk.log(shard);
     durable.recover(opened.content);
     this.#watched.set(dir, { shard, writer: opened.writer, durable });
@@ -66,6 +76,16 @@ export class VirtualDiskThread extends DiskThread {
 
   override get isRunning(): boolean {
     return this.#native !== undefined;
+  }
+
+  /** The thread also runs without a log, for a standby's lane. */
+  get hasOpenLogs(): boolean {
+    return this.isRunning && this.#openLogs > 0;
+  }
+
+  /** Whether the thread runs, and is between two rounds. */
+  get isIdle(): boolean {
+    return this.isRunning && !this.#isBusy;
   }
 
   /** The process has stopped. It writes and syncs nothing more. */
@@ -80,7 +100,7 @@ export class VirtualDiskThread extends DiskThread {
     if (disk === undefined) return;
     // Reads do not wait for the round. With tiny pages and slow syncs, a replay would take longer than a schedule.
     if (this.#disk.trouble !== 'hung' && disk.read())
-      this.process.after(READ_MS, 'io', () => this.process.worker.logDriver.wake());
+      this.process.threads.after(READ_MS, 'io', () => this.#readsFinished());
     if (this.#isBusy) return;
     if (this.#isTickDue && this.#disk.trouble !== 'hung') disk.tick();
     this.#isTickDue = false;
@@ -91,12 +111,25 @@ export class VirtualDiskThread extends DiskThread {
     if (this.#mayHaveEvents) this.process.after(0, 'io', () => this.#native === disk && this.takeEvents());
     this.#mayHaveEvents = false;
     if (!this.#isBusy) return;
-    this.#disk.complete(this.process, this.#writtenBytes, () => {
-      this.#isBusy = false;
-      if (this.#native !== disk) return;
-      this.#run(() => disk.settle(this.#device));
-      this.takeEvents();
-      this.process.worker.logDriver.wake();
+    this.#disk.complete(this.process.threads, this.#writtenBytes, () => this.#finishRound(disk));
+  }
+
+  #readsFinished(): void {
+    const { process } = this;
+    if (process.borrowers?.isLent) process.borrowers.wakeDisk();
+    else process.onWorker(() => process.worker.logDriver.wake());
+  }
+
+  #finishRound(disk: NativeDisk): void {
+    const { process } = this;
+    this.#isBusy = false;
+    if (this.#native !== disk) return;
+    this.#run(() => disk.settle(this.#device));
+    const wasLent = process.borrowers?.isLent;
+    process.borrowers?.advanceOnDiskThread();
+    process.onWorker(() => {
+      if (this.#native === disk) this.takeEvents();
+      if (!wasLent) process.worker.logDriver.wake();
     });
   }
 
@@ -107,6 +140,7 @@ export class VirtualDiskThread extends DiskThread {
     const disk = native.diskOpen(this.options.keyspace, undefined);
     this.#native = disk;
     this.#scheduleTick(disk);
+    this.process.borrowers?.wakeDisk();
     return { disk, stop: () => this.end() };
   }
 
@@ -115,7 +149,7 @@ export class VirtualDiskThread extends DiskThread {
   }
 
   #scheduleTick(disk: NativeDisk): void {
-    this.process.after(this.tickMs, 'io', () => {
+    this.process.threads.after(this.tickMs, 'io', () => {
       if (this.#native !== disk) return;
       this.#isTickDue = true;
       this.#scheduleTick(disk);
@@ -127,7 +161,7 @@ export class VirtualDiskThread extends DiskThread {
     for (const task of this.#run(() => disk.startTasks(this.#device))) {
       const { writes } = this.#disk;
       const device: TestDevice = { ...this.#device, sync: (fd, path) => this.#sync(fd, path, writes) };
-      this.#disk.complete(this.process, 0, () => {
+      this.#disk.complete(this.process.threads, 0, () => {
         this.#run(() => disk.runTask(task, device));
         this.#mayHaveEvents = true;
       });

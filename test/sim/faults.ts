@@ -20,7 +20,11 @@ export class Faults {
       const death = this.#random.pick(['kill', 'powerFailure'] as const);
       for (const peer of this.#world.peers) this.#end(peer, death);
     },
-    pause: (peer) => peer.pause(this.#random.around(this.#random.pick([30, 300, 2_000]))),
+    pause: (peer) => {
+      const { loans } = this.#world;
+      const ms = this.#random.around(this.#random.pick([30, 300, 2_000]));
+      peer.pause(ms, loans?.disturbs(loans.swarm.stallShare));
+    },
     suspend: (peer) => {
       const ms = this.#random.pick([300, 2_000]);
       peer.clocks.suspend(ms);

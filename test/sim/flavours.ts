@@ -3,10 +3,16 @@ import { backups } from './archive/swarm.js';
 import * as events from './events/flavours.js';
 import { harmlessFaults } from './harmless.js';
 import * as lists from './lists/swarm.js';
+import { withLoans } from './loans.js';
 import * as partial from './partial-swarm.js';
 import { Random } from './random.js';
 import { replayingFollower } from './replays.js';
-import { growingSharedDirectory, idleSharedDirectory, sharedDirectory } from './sharing.js';
+import {
+  busySharedDirectory,
+  growingSharedDirectory,
+  idleSharedDirectory,
+  sharedDirectory,
+} from './sharing.js';
 import { slowNetwork } from './slow-network.js';
 import type { Swarm } from './swarm.js';
 import * as core from './swarm.js';
@@ -29,6 +35,11 @@ export const FLAVOURS = {
     help: 'workers on one directory are killed and reloaded',
     weight: 40,
     draw: sharedDirectory,
+  },
+  busySharedDirectory: {
+    help: 'rare faults meet a sole voter with loans and lanes',
+    weight: 20,
+    draw: busySharedDirectory,
   },
   idleSharedDirectory: {
     help: 'rare calls and faults meet a resting leader',
@@ -247,5 +258,6 @@ export function vary(drawn: Swarm, flavour: Flavour, seed: number): Swarm {
   if (hasHostFaults) swarm = { ...core.addHostFaults(swarm, new Random(~seed)), failFast: seed % 4 === 0 };
   if (!swarm.partialMode?.losesMajority && !swarm.lists)
     swarm = core.withReaders(swarm, new Random(seed ^ 0x5bd1e995));
+  swarm = withLoans(swarm, new Random(seed ^ 0x165667b1));
   return seed % 3 === 0 ? swarm : core.withSmallMemory(swarm, new Random(seed ^ 0x2545f491));
 }

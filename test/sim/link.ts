@@ -142,6 +142,8 @@ export class VirtualLink implements PeerLinks {
 
   /** The `Network` has connected this process to another one. */
   greet(id: MemberId): void {
+    // Standbys have no address. If they connected to each other, none could lend its logs (rule G11).
+    if ([this.id, id].every((end) => this.#world.peer(end).sharesWith !== undefined)) return;
     const other = this.#world.peer(id).process?.link as VirtualLink;
     const hello = other.#options.hello();
     this.#process.enter('io', () => this.#up(id, hello));

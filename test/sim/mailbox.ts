@@ -25,7 +25,9 @@ export class VirtualMailbox extends Mailbox {
   }
 
   protected override wake(): void {
-    this.#process.after(0, 'io', () => this.#process.worker.logDriver.wake());
+    const { borrowers } = this.#process;
+    if (borrowers?.isLent) borrowers.wakeDisk();
+    else this.#process.wakeWorker();
   }
 
   override now(): number {

@@ -70,6 +70,8 @@ const total = {
   writes: 0,
   leaseReads: 0,
   pageReads: 0,
+  lentEntries: 0,
+  laneEvents: 0,
   replaced: 0,
   promotions: 0,
   moves: 0,
@@ -91,6 +93,8 @@ function add(report: Report): void {
   total.writes += report.writes;
   total.leaseReads += report.leaseReads;
   total.pageReads += report.pageReads;
+  total.lentEntries += report.lentEntries;
+  total.laneEvents += report.laneEvents;
   total.rollCalls += report.rollCalls;
   total.restores += report.restores;
   total.recoveries += report.recoveries;
@@ -113,6 +117,8 @@ function status(): string {
     `${total.writes} acknowledged writes`,
     `${total.leaseReads} reads under a read lease`,
     `${total.pageReads} reads through a commit page`,
+    `${total.lentEntries} entries applied during a loan`,
+    `${total.laneEvents} lane events`,
     `${total.replaced} replaced peers`,
     `${total.promotions} promotions`,
     `${total.moves} moves`,

@@ -171,7 +171,8 @@ export class Peer {
 
   /** The newest configuration in the log of a shard, also while no process runs. */
   members(shard: number): Members | undefined {
-    return this.isGone ? undefined : (this.driver(shard)?.raft.members ?? this.#membersAtEnd[shard]);
+    if (this.isGone) return undefined;
+    return this.#world.peek(() => this.driver(shard)?.raft.members) ?? this.#membersAtEnd[shard];
   }
 
   /** Whether this peer has a vote in a shard, as far as it knows. */
@@ -212,10 +213,10 @@ export class Peer {
     this.clocks.boot(this.#world.scheduler.now);
   }
 
-  /** The process stands still, and its clocks do not. */
-  pause(ms: number): void {
+  /** The process stands still, and its clocks do not. With `isStall`, only its JavaScript does. */
+  pause(ms: number, isStall = false): void {
     const { process } = this;
-    process?.pause();
+    process?.pause(isStall);
     this.#world.scheduler.after(ms, () => process?.resume());
   }
 

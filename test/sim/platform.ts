@@ -102,7 +102,12 @@ export class VirtualPlatform {
       readsWaitForSyncs: peer.id % 3 !== 0,
       versions: peer.versions,
       raft: { rules: world.rules, limits: world.swarm.limits },
-      logs: (machine) => native.logsOpen(machine, true),
+      lendsLogs: process.borrowers?.lends ?? false,
+      logs: (machine) => {
+        const logs = native.logsOpen(machine, true);
+        process.borrowers?.watch(logs);
+        return logs;
+      },
       disk: (options) => {
         this.disk = new VirtualDiskThread(process, host, options);
         return this.disk;

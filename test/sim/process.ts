@@ -12,6 +12,7 @@ import { type NativeHandle, native } from '../../src/native/addon.js';
 import { type CheckedOptions, checkOpenOptions } from '../../src/options/open.js';
 import type { Message } from '../../src/raft/types.js';
 import type { StoreEvents } from '../../src/status/events.js';
+import type { Borrowers } from './borrowers.js';
 import { check } from './checkers/violation.js';
 import { ProcessEvents } from './events/process-events.js';
 import type { VirtualLink } from './link.js';
@@ -65,6 +66,12 @@ export class Process {
   readonly startedAt: number;
   /** Its publisher and subscribers, in schedules with events. */
   readonly events: ProcessEvents | undefined;
+  /** In schedules with loans. */
+  readonly borrowers: Borrowers | undefined;
+  /** Schedules the steps of native threads, which continue while only JavaScript is stalled. */
+  readonly threads: Pick<Process, 'after'> = {
+    after: (ms, phase, work) => this.#schedule(ms, work, (step) => this.#enterThread(phase, step)),
+  };
   /** Set if `open()` has abandoned this attempt. */
   nextAttempt: OpenAttempt | undefined;
   readonly #linearizable: readonly NativeHandle<string>[];
@@ -73,10 +80,11 @@ export class Process {
   readonly #opening = deferred<OpenOutcome>();
   /** While the process is held back: continues each shard that has begun an entry. */
   #heldBack: (() => void)[] | undefined;
-  /** Whether the shards are running, so that their alarm must be set. */
   #isTicking = false;
   #hasEnded = false;
   #waiting: Record<Phase, (() => void)[]> | undefined;
+  /** Whether the native threads continue during the current pause. */
+  #isStalled = false;
 
   constructor(world: World, peer: Peer, attempt: OpenAttempt = { timeoutMs: world.openTimeoutMs }) {
     this.world = world;
@@ -84,6 +92,7 @@ export class Process {
     this.pid = ++world.lastPid;
     this.startedAt = world.scheduler.now;
     this.clock = this.#clock();
+    this.borrowers = world.loans?.add(this);
     this.events = world.messages && new ProcessEvents(world, world.messages, peer, this);
     this.machines = world.truths.map((_, shard) => this.#newMachine(shard));
     this.reads = this.machines.map(({ id }) => native.attach([id], 'local', false));
@@ -112,7 +121,16 @@ export class Process {
   }
 
   get hasOpenLogs(): boolean {
-    return this.#platform.disk?.isRunning === true;
+    return this.#platform.disk?.hasOpenLogs === true;
+  }
+
+  get isDiskThreadIdle(): boolean {
+    return this.#platform.disk?.isIdle === true;
+  }
+
+  /** Whether the shards are running, so that their alarm must be set. */
+  get isTicking(): boolean {
+    return this.#isTicking;
   }
 
   /** Lease clock. */
@@ -225,14 +243,18 @@ export class Process {
       this.#opening.resolve('ended');
     if (message.type === 'fault') world.faulted(peer, message.failure);
     else if (message.type === 'ready') this.events?.ready(message.shard);
-    else if (message.type === 'event') world.event(peer, message.event);
+    else if (message.type === 'event') world.peek(() => world.event(peer, message.event));
   }
 
   /** Runs `work` in this process after `ms`. After its end nothing runs; in a pause, callbacks wait. */
   after(ms: number, phase: Phase, work: () => void): () => void {
+    return this.#schedule(ms, work, (step) => this.enter(phase, step));
+  }
+
+  #schedule(ms: number, work: () => void, enter: (step: () => void) => void): () => void {
     // A callback that has become due during a pause can still be cancelled.
     let isCancelled = false;
-    const cancel = this.world.scheduler.after(ms, () => this.enter(phase, () => isCancelled || work()));
+    const cancel = this.world.scheduler.after(ms, () => enter(() => isCancelled || work()));
     return () => {
       isCancelled = true;
       cancel();
@@ -249,14 +271,35 @@ export class Process {
     }
   }
 
+  #enterThread(phase: Phase, work: () => void): void {
+    if (!this.#isStalled || this.#hasEnded) this.enter(phase, work);
+    else {
+      work();
+      this.#platform.disk?.serve();
+    }
+  }
+
+  /** In a step of a native thread: runs `work` on the worker now, or after its stall. */
+  onWorker(work: () => void): void {
+    if (this.#waiting === undefined) work();
+    else this.#waiting.io.push(work);
+  }
+
+  /** Tells the worker to advance the logs. */
+  wakeWorker(): void {
+    this.after(0, 'io', () => this.worker.logDriver.wake());
+  }
+
   #stepped(): void {
     this.#platform.disk?.serve();
-    this.#checkAlarm();
-    this.#checkEmptied();
+    this.world.peek(() => {
+      this.#checkAlarm();
+      this.#checkEmptied();
+    });
     if (this.engine.peer.ended.aborted) return;
     if (!this.#hasEnded) this.engine.peer.link.mailbox.takeReplies();
     if (!this.#hasEnded) this.events?.stepped();
-    if (!this.#hasEnded) this.world.archive?.stepped(this.peer, this);
+    if (!this.#hasEnded) this.world.peek(() => this.world.archive?.stepped(this.peer, this));
   }
 
   /** Handles a Raft message. Heartbeats have no `frame` of their own. */
@@ -290,8 +333,12 @@ export class Process {
     }
   }
 
-  pause(): void {
+  /** @param isStall - Whether the native threads continue, as they do during a long garbage collection. */
+  pause(isStall = false): void {
+    this.#isStalled = isStall && (this.#isStalled || !this.isPaused);
     this.#waiting ??= { timers: [], io: [], check: [] };
+    // Replies can arrive during a stall, and only a step takes them.
+    if (isStall) this.#waiting.io.push(() => {});
   }
 
   /** What waits runs phase by phase, as in an event loop. */
@@ -299,6 +346,7 @@ export class Process {
     const waiting = this.#waiting;
     if (waiting === undefined) return;
     this.#waiting = undefined;
+    this.#isStalled = false;
     for (const phase of PHASES) for (const work of waiting[phase]) this.after(0, phase, work);
   }
 
@@ -314,6 +362,7 @@ export class Process {
 
   end(): void {
     this.#hasEnded = true;
+    this.borrowers?.end();
     this.#platform.end();
     this.events?.wakeUps.end();
     for (const handle of [...this.reads, ...this.#linearizable, ...this.plain]) handle.release();
@@ -325,7 +374,8 @@ export class Process {
     const term = () => this.worker.driver(shard)?.raft.status().term ?? 0;
     return new VirtualStateMachine(this.events?.createMachine() ?? native.machineCreate(), {
       entryWorkMs: this.world.swarm.snapshotLogBytes === MEDIUM_LOG_BYTES ? 10 : 0,
-      onApplied: (entry, machine) => this.world.applied(this.peer, shard, entry, machine),
+      onApplied: (entry, machine) =>
+        this.world.peek(() => this.world.applied(this.peer, shard, entry, machine)),
       onRestored: (entryId, machine) => {
         this.events?.restored(shard, entryId.index);
         this.world.checked(() => this.world.archive?.restored(this.peer, shard, entryId, machine));
@@ -353,7 +403,7 @@ export class Process {
         const { swarm, random } = this.world;
         return swarm.readers !== undefined && random.chance(0.05) ? random.pick(['a', 'c', 'h']) : undefined;
       },
-      execute: (finished) => this.#execute(finished),
+      execute: (finished) => this.borrowers?.takeOver(shard, finished) || this.execute(finished, this),
     });
   }
 
@@ -383,14 +433,15 @@ export class Process {
     }
   }
 
-  #execute(finished: () => void): boolean {
+  /** Calls `finished` on `thread` when a long entry has been executed. Returns false if the entry takes no time. */
+  execute(finished: () => void, thread: Pick<Process, 'after'>): boolean {
     const { random, swarm, isCalm } = this.world;
     if (this.#heldBack !== undefined) {
       this.#heldBack.push(finished);
       return true;
     }
     if (isCalm || !random.chance(swarm.apply.slowChance)) return false;
-    this.after(random.around(swarm.apply.slowMs), 'io', finished);
+    thread.after(random.around(swarm.apply.slowMs), 'io', finished);
     return true;
   }
 

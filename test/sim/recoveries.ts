@@ -244,7 +244,7 @@ export class Recoveries {
 
 /** Returns the generation of a shard that a process has reached. Its calls run in this one or in a later one. */
 export function generationIn({ worker }: Process, shard: number): number {
-  return generationOf(worker.driver(shard)?.raft.status().term ?? 0);
+  return generationOf(worker.driver(shard)?.raft.term ?? 0);
 }
 
 /** Returns the key that callers use in a generation. */

@@ -2,8 +2,11 @@
 import { truncateSync } from 'node:fs';
 import { decodeText } from '../../src/cluster/app/client.js';
 import { type FullMessage, unpackMessage } from '../support/log-messages.js';
+import { check } from './checkers/violation.js';
 import { RELIABLE_PAGES } from './commit-pages.js';
+import { RELIABLE_LOANS } from './loans.js';
 import type { Peer } from './peer.js';
+import { type Process, TIMEOUT_MS } from './process.js';
 import { type Scenario, SILENT_READERS, type Stage } from './stage.js';
 
 function among(...peers: Peer[]): (message: FullMessage) => boolean {
@@ -38,6 +41,33 @@ const PAGED = { ...SILENT_READERS, peers: 1, sharing: { ...SHARED.sharing, pages
 async function writeProbedKey(stage: Stage, { process }: Peer): Promise<void> {
   process?.enter('io', () => void process.clients[0]?.request(['INCR', 'a'], decodeText).catch(() => {}));
   await stage.wait(50);
+}
+
+/** The same with loans and lanes. */
+const LENT = { ...PAGED, loans: RELIABLE_LOANS } as const;
+
+/** Starts a standby, and waits until it has a lane. */
+async function startWithLane(stage: Stage, member: Peer): Promise<Process> {
+  const standby = stage.world.sharing?.startStandby(member) as Process;
+  await stage.wait(500);
+  return standby;
+}
+
+/** Sends a write, calls `onSent`, and requires that the write succeeds or fails within `limitMs`. */
+async function requireOutcome(
+  stage: Stage,
+  process: Process,
+  limitMs: number,
+  onSent = async () => {},
+): Promise<void> {
+  let hasOutcome = false;
+  const settle = () => {
+    hasOutcome = true;
+  };
+  process.enter('io', () => void process.clients[0]?.request(['INCR', 'a'], decodeText).then(settle, settle));
+  await onSent();
+  await stage.wait(limitMs, () => hasOutcome);
+  check(hasOutcome, 'timely outcome', () => `a write of ${process.peer.id} takes more than ${limitMs} ms`);
 }
 
 async function freezeBesideStandby(stage: Stage, member: Peer): Promise<void> {
@@ -166,6 +196,63 @@ export const SCENARIOS = {
       await stage.wait(500);
       if (a.process !== undefined) stage.world.sharing?.close(a.process);
       await stage.wait(500);
+    },
+  },
+  /** A sole voter faults while its logs are lent. It is killed before its application learns of the fault. */
+  faultDuringLoan: {
+    swarm: LENT,
+    async play(stage, a) {
+      await stage.write(a, 3);
+      a.run(0, () => a.process?.worker.fault({ code: 'IO', message: 'an injected fault' }));
+      await stage.wait(0, () => true);
+      a.end('kill');
+    },
+  },
+  /** The disk of an idle voter hangs on one write. The next one arrives while the disk thread cannot take it. */
+  writeBehindHungDisk: {
+    swarm: LENT,
+    async play(stage, a) {
+      await stage.wait(stage.world.random.between(2_000, 3_000));
+      a.disk.trouble = 'hung';
+      await stage.write(a, 1);
+      // G12 allows 100 ms.
+      await requireOutcome(stage, a.process as Process, TIMEOUT_MS + 110);
+    },
+  },
+  /** The voter's end of a lane closes before it has read a request. */
+  requestInClosedLane: {
+    swarm: LENT,
+    async play(stage, a) {
+      const standby = await startWithLane(stage, a);
+      await stage.write(standby.peer, 3);
+      const laneEvents = () => stage.world.loans?.counts.laneEvents;
+      const before = laneEvents();
+      await requireOutcome(stage, standby, 20, async () => {
+        await stage.wait(20, () => laneEvents() !== before);
+        a.process?.borrowers?.cutLanes();
+      });
+    },
+  },
+  /** A standby with a lane is frozen, and its connections close. */
+  disconnectBesideLane: {
+    swarm: LENT,
+    async play(stage, a) {
+      const standby = await startWithLane(stage, a);
+      standby.pause();
+      stage.world.network.close(a.id, standby.peer.id);
+      await stage.wait(50);
+    },
+  },
+  /** A second voter is added while a standby is frozen. Otherwise the configuration entry itself would close the lane. */
+  secondVoterBesideLane: {
+    swarm: LENT,
+    async play(stage, a) {
+      const standby = await startWithLane(stage, a);
+      const second = stage.world.join('p2');
+      await stage.wait(2_000, () => second.process?.isOpen === true);
+      standby.pause();
+      a.run(0, () => a.process?.worker.change({ action: 'add', name: second.name }));
+      await stage.wait(1_000);
     },
   },
   /** A new leader hands over while the lease of the previous one still runs. */

@@ -33,6 +33,10 @@ export interface Report {
   readonly leaseReads: number;
   /** Reads that were served through a commit page. */
   readonly pageReads: number;
+  /** Entries that were applied during a loan. */
+  readonly lentEntries: number;
+  /** How often a lane has woken a disk thread. */
+  readonly laneEvents: number;
   /** Voters that lost their data and were replaced. */
   readonly replaced: number;
   /** Waiting processes that have continued as the member of their directory. */
@@ -185,6 +189,8 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     writes: world.writes,
     leaseReads: world.leaseReads,
     pageReads: world.pageReads,
+    lentEntries: world.loans?.counts.applied ?? 0,
+    laneEvents: world.loans?.counts.laneEvents ?? 0,
     replaced: world.replaced,
     promotions: world.sharing?.promotions ?? 0,
     handOvers: world.sharing?.handOvers ?? 0,
@@ -291,7 +297,7 @@ async function settle(world: World, healthy: readonly Peer[]): Promise<void> {
 
 /** Runs until `reached` returns true, or until the time has come. */
 async function runUntil(world: World, until: number, reached: () => boolean): Promise<void> {
-  while (world.scheduler.now < until && !reached())
+  while (world.scheduler.now < until && !world.peek(reached))
     await world.run(Math.min(until, world.scheduler.now + 50));
 }
 

@@ -17,6 +17,8 @@ function promisesSettled(): Promise<void> {
 export class Scheduler {
   now = 0;
   events = 0;
+  /** Called before each event, when the previous one has run with its promise callbacks. */
+  onIdle = (): void => {};
   #order = 0;
   readonly #heap: Event[] = [];
 
@@ -34,6 +36,7 @@ export class Scheduler {
     // The caller may just have started processes.
     await Promise.resolve().then(promisesSettled);
     for (;;) {
+      this.onIdle();
       const next = this.#heap[0];
       if (next === undefined || next.at > until || stop()) break;
       this.#pop();

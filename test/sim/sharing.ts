@@ -84,6 +84,22 @@ export function growingSharedDirectory(random: Random): Partial<Swarm> {
   };
 }
 
+/** Faults are so rare that the standbys of a sole voter mostly have lanes, so they meet loans (rules G11 to G13). */
+export function busySharedDirectory(random: Random): Partial<Swarm> {
+  const pages = { ...drawPages(random), share: 1 };
+  const ends = { kill: 0.5, powerFailure: 0.2, cutPair: 0.5, heal: 3 };
+  return {
+    ...sharedDirectory(random),
+    peers: 1,
+    pendingMax: random.pick([1, 5]),
+    apply: { slowChance: random.pick([0, 0.1, 0.5]), slowMs: random.pick([1, 10]) },
+    faultEveryMs: random.pick([150, 400]),
+    buggify: 0,
+    weights: only({ pause: 1, slowDisk: 0.3, badDisk: 0.2, setClock: 0.2, stepDown: 0.2, ...ends }),
+    sharing: { waiting: random.pick([0, 1, 2, 3]), isGentle: false, rarity: 5, pages },
+  };
+}
+
 /** Mean time until the process manager checks a directory, and until it closes one of its processes. */
 const CHECK_EVERY_MS = 20;
 const CLOSE_EVERY_MS = 1_000;

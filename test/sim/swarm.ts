@@ -4,6 +4,7 @@ import type { Limits, Timers } from '../../src/raft/types.js';
 import type { ArchiveSwarm } from './archive/swarm.js';
 import type { Storage } from './life-cycles.js';
 import type { ListSwarm } from './lists/swarm.js';
+import type { LoanSwarm } from './loans.js';
 import type { PartialModeSwarm } from './partial.js';
 import type { Random } from './random.js';
 import type { Readers } from './reader.js';
@@ -78,6 +79,8 @@ export interface Swarm {
   readonly storage?: Storage;
   /** If it is set, further processes wait for the lock of each directory. See `sharing.ts`. */
   readonly sharing?: SharingSwarm;
+  /** If it is set, workers lend their logs, and standbys with commit pages open lanes. See `loans.ts`. */
+  readonly loans?: LoanSwarm | undefined;
   /** If it is set, each shard is on only some members. See `partial.ts`. */
   readonly partialMode?: PartialModeSwarm | undefined;
   /** If it is set, a platform starts processes that find each other by a list of peers. See `lists/`. */

@@ -32,6 +32,7 @@ import { Messages } from './events/messages.js';
 import { drawSwarm, type Flavour, flavourOf, vary } from './flavours.js';
 import { Deployment } from './lists/deployment.js';
 import { Neighbour } from './lists/neighbour.js';
+import { Loans } from './loans.js';
 import { Network } from './network.js';
 import { PartialMode } from './partial.js';
 import { NEIGHBOUR_IDS, Peer } from './peer.js';
@@ -87,6 +88,7 @@ export class World {
   readonly archive: ArchiveWatch | undefined;
   readonly sharing: Sharing | undefined;
   readonly pages: Pages | undefined;
+  readonly loans: Loans | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
   /** The hosts of the second application. */
@@ -151,6 +153,8 @@ export class World {
     this.archive = this.swarm.archive && new ArchiveWatch(this, this.swarm.archive);
     this.sharing = this.swarm.sharing && new Sharing(this, this.swarm.sharing);
     this.pages = this.swarm.sharing?.pages && new Pages(this, this.swarm.sharing.pages);
+    this.loans = this.swarm.loans && new Loans(this, this.swarm.loans, seed);
+    this.scheduler.onIdle = () => this.loans?.poll();
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
       logs: new Logs(),
@@ -217,11 +221,19 @@ export class World {
     return peer;
   }
 
+  /**
+   * Runs the reads of a checker without ending any loan. Otherwise the borrowers would rarely get to work, and the worker
+   * would advance its logs when nothing in production makes it.
+   */
+  peek<T>(read: () => T): T {
+    return this.loans === undefined ? read() : this.loans.peek(read);
+  }
+
   /** The leader of the highest term. */
   leader(shard: number): Peer | undefined {
     const leaders = this.peers.filter((peer) => peer.driver(shard)?.leads);
     const termOf = (peer: Peer) => peer.driver(shard)?.raft.status().term ?? 0;
-    return leaders.sort((a, b) => termOf(b) - termOf(a))[0];
+    return this.peek(() => leaders.sort((a, b) => termOf(b) - termOf(a))[0]);
   }
 
   /** Starts a process of a peer, with its callers. */
@@ -269,7 +281,7 @@ export class World {
     shard: number,
     peers: readonly Peer[] = this.peers,
   ): readonly { configuration: Configuration; committed: boolean }[] {
-    return peers.flatMap((peer) => peer.driver(shard)?.raft.members ?? []);
+    return this.peek(() => peers.flatMap((peer) => peer.driver(shard)?.raft.members ?? []));
   }
 
   /** Whether all peers know the same members, no change is in progress, and each voter still has its data. */
@@ -339,12 +351,15 @@ export class World {
   }
 
   /** Runs until the time has come or a promise is broken, which is thrown. */
-  async run(until: number, stop: () => boolean = () => false): Promise<void> {
+  async run(until: number, stop?: () => boolean): Promise<void> {
     const { write } = bugLog;
     // A checker's violation can be thrown inside a clean-up too.
     bugLog.write = (bug) => this.failed(hasErrorCode(bug, 'INTERNAL') ? bug.cause : bug);
     try {
-      await this.scheduler.run(until, () => this.violation !== undefined || stop());
+      await this.scheduler.run(
+        until,
+        () => this.violation !== undefined || (stop !== undefined && this.peek(stop)),
+      );
     } finally {
       bugLog.write = write;
     }
