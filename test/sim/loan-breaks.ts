@@ -65,7 +65,9 @@ export const LOAN_DEFECTS = {
   'loan-without-timer': {
     text: 'G12: the worker lends the logs although its timer is far away, so calls time out late on a hung disk',
     symptom: /timely outcome/,
-    install: () => during(Loan.prototype, 'begin', () => replaceGetter(Alarm.prototype, 'atMs', () => 0)),
+    // NaN is neither overdue nor far away.
+    install: () =>
+      during(Loan.prototype, 'begin', () => replaceGetter(Alarm.prototype, 'atMs', () => Number.NaN)),
     scenario: SCENARIOS.writeBehindHungDisk,
   },
   'lane-closes-silently': {
