@@ -227,7 +227,8 @@ export const SCENARIOS = {
       await stage.write(standby.peer, 3);
       const laneEvents = () => stage.world.loans?.counts.laneEvents;
       const before = laneEvents();
-      await requireOutcome(stage, standby, 20, async () => {
+      // The resend follows a backoff of 20 ms, whereas the check for lost requests takes a second.
+      await requireOutcome(stage, standby, 60, async () => {
         await stage.wait(20, () => laneEvents() !== before);
         a.process?.borrowers?.cutLanes();
       });
