@@ -179,6 +179,8 @@ export interface Network {
    * `bytes` afterwards. Returns true if the kernel accepted everything, so that nothing is queued in this process.
    */
   sendFrames(to: MemberId, bytes: Buffer, length: number): boolean;
+  /** Keeps later writes from overtaking, on a lane, what was sent on the bulk connection (rule G13). */
+  fence?(to: MemberId): void;
   sendHeartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): boolean;
 }
 

@@ -192,6 +192,12 @@ export interface NativeLogs {
   openLane(socket: NativeLaneSocket, id: number, voter: number): void;
   /** Returns the number of processes to which this one has a lane. A lane also closes by itself. */
   laneCount(): number;
+  /** Keeps later frames on the lane of `peer`, if it has one, from overtaking those now on the bulk connection. */
+  fenceLane(peer: number): void;
+  /** Whether a lane waits at such a fence. */
+  hasFences(): boolean;
+  /** While one does, this must be called once in each event loop iteration, followed by {@link advance}. */
+  approachFences(): void;
   /** Closes the lane of `peer`, or else all lanes. The next {@link advance} resends what they may have lost. */
   closeLanes(now: number, peer?: number): void;
   /** Frees all logs. Further calls throw `CLOSED`. */

@@ -267,9 +267,16 @@ impl Driver {
         Ok(())
     }
 
+    fn read_lane(&mut self) -> Result<(), Fault> {
+        while self.logs.read_lanes(|| self.now)? || self.logs.has_fences() {
+            self.logs.approach_fences();
+        }
+        Ok(())
+    }
+
     fn end_lane(&mut self) -> Result<(), Fault> {
         self.lane = None;
-        self.logs.read_lanes(|| self.now)?;
+        self.read_lane()?;
         assert_eq!(self.logs.lane_count(), 0, "a lane is open after its end");
         Ok(())
     }
@@ -285,7 +292,7 @@ impl Driver {
             if pieces.send(piece.to_vec()).is_err() {
                 return Ok(false);
             }
-            self.logs.read_lanes(|| self.now)?;
+            self.read_lane()?;
             bytes = rest;
         }
         Ok(true)

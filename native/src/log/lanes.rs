@@ -2,19 +2,39 @@
 //! (rule G13). They carry the same frames as the bulk connection, after the standby's hello.
 //!
 //! ```text
-//! from the standby: its member id u64, frame*
-//! from the voter:   frame*
+//! from the standby: its member id u64, (frame | fence)*
+//! from the voter:   (frame | fence)*
+//! fence:            0 u32
 //! ```
 
 use super::breaks::Break;
 use super::frames::Frame;
-use super::{AT_ONCE, Fault, Logs, Machine, MemberId, Ms, ShardLog, Time};
+use super::{AT_ONCE, Fault, LONG_AGO, Logs, Machine, MemberId, Ms, ShardLog, Time};
 use std::io::{self, ErrorKind::WouldBlock};
 
 /// The most that one call reads from a lane. By default, Linux buffers less.
 const READ_BYTES: usize = 256 * 1024;
 /// A larger frame closes its lane. Rule X6 keeps frames far smaller.
 const FRAME_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// A read or write of this size shows that the socket's buffer limits the transfer.
+const STREAM_BYTES: usize = 64 * 1024;
+/// A transfer counts as stalled after this time without such a read or write, as with a stopped peer.
+const STREAM_MS: Ms = 100.0;
+/// How often the driver advances the logs during a transfer.
+const POLL_MS: Ms = 1.0;
+const FENCE: [u8; 4] = [0; 4];
+
+/// How far a lane is with a fence, which keeps its frames from overtaking one on the bulk connection. That frame was sent
+/// first, so it has been handled once the worker's event loop has polled its sockets after the fence arrived.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Fence {
+    None,
+    /// Nothing more is read, so the wait also covers the later fences in [`Lane::received`].
+    Reached,
+    /// The event loop's next iteration has begun.
+    Polling,
+    Passed,
+}
 
 /// A connected stream that never blocks.
 pub trait LaneSocket: Send {
@@ -38,9 +58,21 @@ struct Lane {
     unsent: Vec<u8>,
     awaits_room: bool,
     is_broken: bool,
+    fence: Fence,
+    /// The largest read or write since the last [`Lane::is_streaming`].
+    moved_bytes: usize,
+    streams_until: Ms,
 }
 
 impl Lane {
+    /// Whether the lane is in the middle of a transfer that does not fit into the socket's buffer.
+    fn is_streaming(&mut self, now: Ms) -> bool {
+        if std::mem::take(&mut self.moved_bytes) >= STREAM_BYTES {
+            self.streams_until = now + STREAM_MS;
+        }
+        now < self.streams_until && !(self.unsent.is_empty() && self.received.is_empty())
+    }
+
     fn send(&mut self, frames: Vec<u8>) {
         match self.unsent.is_empty() {
             true => self.unsent = frames,
@@ -55,6 +87,7 @@ impl Lane {
             result => result?,
         };
         self.unsent.drain(..written);
+        self.moved_bytes = self.moved_bytes.max(written);
         let awaits = !self.unsent.is_empty();
         if std::mem::replace(&mut self.awaits_room, awaits) == awaits {
             return Ok(());
@@ -69,6 +102,7 @@ impl Lane {
             Ok(0) | Err(_) => self.is_broken = true,
             Ok(length) => {
                 self.received.extend_from_slice(&scratch[..length]);
+                self.moved_bytes = self.moved_bytes.max(length);
                 return length;
             }
         }
@@ -83,6 +117,9 @@ pub(super) struct Lanes {
     scratch: Vec<u8>,
     /// When the lanes were read, until the next [`Logs::advance`].
     read_at: Option<Ms>,
+    /// Set during a large transfer: when the driver has to advance the logs again. The disk thread sees no event of a lane
+    /// while it syncs, so it would move only one socket buffer for each sync, and none on a hung disk.
+    pub(super) poll_at: Option<Ms>,
 }
 
 impl Lanes {
@@ -119,12 +156,39 @@ impl<M: Machine> Logs<M> {
             unsent,
             awaits_room: false,
             is_broken: false,
+            fence: Fence::None,
+            moved_bytes: 0,
+            streams_until: LONG_AGO,
         });
     }
 
     /// The number of processes to which this one has a lane.
     pub fn lane_count(&self) -> usize {
         self.lanes.open.iter().filter(|lane| lane.peer != 0).count()
+    }
+
+    /// Called after the driver has sent `peer` a frame over the bulk connection that later ones must not overtake.
+    pub fn fence_lane(&mut self, peer: MemberId) {
+        if let Some(lane) = self.lanes.open.iter_mut().find(|lane| lane.peer == peer) {
+            lane.unsent.extend(FENCE);
+        }
+    }
+
+    /// Whether a lane waits at a fence. Until none does, the driver calls [`Logs::approach_fences`] and advances the logs
+    /// once in each iteration of its event loop.
+    pub fn has_fences(&self) -> bool {
+        self.lanes.open.iter().any(|lane| lane.fence != Fence::None)
+    }
+
+    /// Lets a lane pass its fence at the second call, because the sockets are polled between two calls.
+    pub fn approach_fences(&mut self) {
+        for lane in &mut self.lanes.open {
+            lane.fence = match lane.fence {
+                Fence::None => Fence::None,
+                Fence::Reached => Fence::Polling,
+                Fence::Polling | Fence::Passed => Fence::Passed,
+            };
+        }
     }
 
     /// Closes the lane of `peer`, or with `None` all lanes.
@@ -141,7 +205,12 @@ impl<M: Machine> Logs<M> {
     /// arrived before it was sent.
     pub fn read_lanes(&mut self, now: impl FnOnce() -> Ms) -> Result<bool, Fault> {
         let Lanes { open, scratch, .. } = &mut self.lanes;
-        let lengths = open.iter_mut().map(|lane| lane.read(scratch));
+        let lengths = open.iter_mut().map(|lane| match lane.fence {
+            Fence::None => lane.read(scratch),
+            Fence::Reached | Fence::Polling => 0,
+            // The input that has arrived meanwhile is read by the next call.
+            Fence::Passed => READ_BYTES,
+        });
         let Some(longest) = lengths.max() else {
             return Ok(false);
         };
@@ -162,19 +231,33 @@ impl<M: Machine> Logs<M> {
             self.identify_lane(position, MemberId::from_le_bytes(*hello));
             bytes.drain(..size_of::<MemberId>());
         }
-        let handled = match self.lanes.open[position].peer {
-            0 => 0,
-            peer => self.receive(now, peer, &bytes)?,
-        };
+        let Lane { peer, fence, .. } = self.lanes.open[position];
+        let mut handled = 0;
+        while peer != 0 {
+            handled += self.receive(now, peer, &bytes[handled..])?;
+            if fence != Fence::Passed || !bytes[handled..].starts_with(&FENCE) {
+                break;
+            }
+            handled += FENCE.len();
+        }
         let lane = &mut self.lanes.open[position];
         lane.received = if handled == 0 {
             bytes
         } else {
             bytes.split_off(handled)
         };
+        if peer != 0 && lane.received.starts_with(&FENCE) {
+            lane.fence = if fence == Fence::None {
+                Fence::Reached
+            } else {
+                fence
+            };
+            return Ok(());
+        }
+        lane.fence = Fence::None;
         // A complete frame that is left needs the driver. It counts as lost, and later frames take the bulk connection.
         let is_stuck = |length| length <= lane.received.len() || length > FRAME_BYTES_MAX;
-        lane.is_broken |= lane.peer != 0 && Frame::length(&lane.received).is_some_and(is_stuck);
+        lane.is_broken |= peer != 0 && Frame::length(&lane.received).is_some_and(is_stuck);
         Ok(())
     }
 
@@ -200,6 +283,10 @@ impl<M: Machine> Logs<M> {
             lane.map(|lane| lane.send(std::mem::take(frames))).is_some()
         });
         self.remove_broken_lanes(now);
+        let streaming = self.lanes.open.iter_mut().map(|lane| lane.is_streaming(now));
+        self.lanes.poll_at = streaming
+            .fold(false, |any, one| any | one)
+            .then_some(now + POLL_MS);
         let full = self.lanes.open.iter().filter(|lane| lane.awaits_room);
         let were_full = std::mem::replace(&mut self.outbox.full_lanes, full.map(|lane| lane.peer).collect());
         if were_full

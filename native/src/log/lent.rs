@@ -17,7 +17,17 @@ impl<M: Machine> Logs<M> {
     }
 
     fn needs_driver(&self) -> bool {
-        !self.reports.is_empty() || self.outbox.next_receiver().is_some()
+        !self.reports.is_empty()
+            || self.outbox.next_receiver().is_some()
+            || self.lanes.poll_at.is_some()
+            || self.has_fences()
+    }
+
+    /// Whether the driver has yet to send subscriber counts, which a later write must not overtake on a lane.
+    fn has_unreported_subscribers(&self) -> bool {
+        let first = self.shard(0).filter(|_| self.lane_count() > 0);
+        let registered = first.and_then(|log| log.machine.registered());
+        registered.is_some_and(|shard| shard.keyspace.listeners().broker().has_unreported())
     }
 
     /// Returns `None` if the logs cannot be lent now. If the driver is waiting for a long entry, two threads would finish it.
@@ -46,6 +56,9 @@ impl<M: Machine> Logs<M> {
         is_late: impl Fn() -> bool,
     ) -> Result<Option<Ms>, Fault> {
         self.take_requests(time().now);
+        if self.has_unreported_subscribers() {
+            return Ok(None);
+        }
         loop {
             let has_input = self.read_lanes(|| time().now)?;
             let time = time();

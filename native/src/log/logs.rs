@@ -161,7 +161,8 @@ impl<M: Machine> Logs<M> {
     }
 
     pub(super) fn next_step_at(&self) -> Ms {
-        self.step_at.iter().copied().fold(NEVER, Ms::min)
+        let poll_at = self.lanes.poll_at.unwrap_or(NEVER);
+        self.step_at.iter().copied().fold(poll_at, Ms::min)
     }
 
     /// Schedules a step for each shard with newly completed disk I/O. The notifications are drained first, so that a

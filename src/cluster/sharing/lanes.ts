@@ -88,6 +88,14 @@ export class Lanes {
     if (this.#isUsed && !(this.#hasAllPages && this.#deps.disk.isRunning)) this.close();
   }
 
+  /** See {@link Network.fence}. */
+  fence(peer: MemberId): void {
+    const { logDriver } = this.#deps;
+    if (!this.#isUsed) return;
+    logDriver.logs.fenceLane(peer);
+    logDriver.advanceSoon();
+  }
+
   /** The connections to a peer are closed. */
   down(peer: MemberId): void {
     const { logDriver, clock } = this.#deps;

@@ -43,6 +43,7 @@ export class LogDriver {
   #isDue = false;
   #isAdvancing = false;
   #isDeferred = false;
+  #isApproachingFences = false;
   /** Callbacks that wait until the queued client requests have had a chance to be sent. See {@link afterRequests}. */
   readonly #waiting: (() => void)[] = [];
   #waitingSince = 0;
@@ -179,12 +180,26 @@ export class LogDriver {
       }
       if (this.#waiting.length > 0 && (!this.#isDue || startedAt > this.#waitingSince + WAITING_MS_MAX))
         for (const work of this.#waiting.splice(0)) work();
+      this.#approachFencesSoon();
       if (!this.#isDue && !this.#lend()) alarm.set(wakeAt);
     } catch (error) {
       fail(error);
     }
     this.#isAdvancing = false;
     if (this.#isDue && this.#isRunning) this.advanceSoon();
+  }
+
+  /** A lane waits at a fence until this thread has read the bulk connection (rule G13). */
+  #approachFencesSoon(): void {
+    const { logs, clock } = this.#deps;
+    if (this.#isApproachingFences || !this.#isRunning || !logs.hasFences()) return;
+    this.#isApproachingFences = true;
+    clock.defer(() => {
+      this.#isApproachingFences = false;
+      if (!this.#isRunning) return;
+      this.logs.approachFences();
+      this.advance();
+    });
   }
 
   #lend(): boolean {

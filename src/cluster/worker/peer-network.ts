@@ -329,6 +329,10 @@ export class PeerNetwork implements Network {
     return this.sockets.link?.sendFrames(to, bytes, length) ?? false;
   }
 
+  fence(to: MemberId): void {
+    this.run.shards.fenceLane(to);
+  }
+
   sendHeartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): boolean {
     return this.sockets.link?.sendHeartbeat(shard, message) ?? false;
   }

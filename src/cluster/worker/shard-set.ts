@@ -325,6 +325,11 @@ export class ShardSet {
     });
   }
 
+  /** See {@link Network.fence}. */
+  fenceLane(peer: MemberId): void {
+    this.#guard(() => this.#lanes.fence(peer));
+  }
+
   /** The connections to a peer are established. */
   up(peer: MemberId): void {
     this.promotionFailure = undefined;

@@ -61,7 +61,7 @@ interface Remote {
 
 /** The current run of this process. */
 interface Attached {
-  readonly network: Pick<Network, 'hasCapacity' | 'send'>;
+  readonly network: Pick<Network, 'hasCapacity' | 'send' | 'fence'>;
   readonly self: MemberId;
 }
 
@@ -282,6 +282,8 @@ export class SubscriberCounts {
         const names = firstFrameOf(pending);
         if (!network.send(peer.id, 'bulk', this.#encode(id, peer, names, names.length === pending.size)))
           return;
+        // A subscriber may announce itself with its next write, and the reply's `PUBLISH` should then count it.
+        network.fence?.(peer.id);
         for (const name of names) pending.delete(name);
       } while (pending.size > 0);
       unsent.delete(id);

@@ -197,6 +197,27 @@ impl Logs {
     }
 
     #[napi(catch_unwind)]
+    pub fn fence_lane(&self, peer: f64) -> Result<(), Refused> {
+        self.shared.with(|state| {
+            state.logs.fence_lane(peer as u64);
+            Ok(())
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn has_fences(&self) -> Result<bool, Refused> {
+        self.shared.with(|state| Ok(state.logs.has_fences()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn approach_fences(&self) -> Result<(), Refused> {
+        self.shared.with(|state| {
+            state.logs.approach_fences();
+            Ok(())
+        })
+    }
+
+    #[napi(catch_unwind)]
     pub fn close_lanes(&mut self, now: f64, peer: Option<f64>) -> Result<(), Refused> {
         if peer.is_none() {
             self.set_poller(None);

@@ -438,6 +438,11 @@ impl Broker {
         self.edit(|table| table.update(topic, name.into(), |subscribers| subscribers.remote = count));
     }
 
+    /// Whether [`Broker::take_unreported`] has anything to return.
+    pub fn has_unreported(&self) -> bool {
+        !self.table.lock().unreported.is_empty()
+    }
+
     /// Returns the numbers of local subscribers that have changed since the previous call. Wakes `reporter` at
     /// the next change. A reporter's first call returns all local counts, and clears the remote ones.
     pub fn take_unreported(&self, reporter: &Arc<Inbox>) -> Vec<(Topic, Name, usize)> {

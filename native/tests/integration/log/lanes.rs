@@ -42,7 +42,7 @@ fn a_frame_that_needs_the_driver_closes_the_lane_after_the_frames_before_it() {
         ("a later term", acknowledgement(TERM + 1)),
         ("another kind", refusal),
         ("a wrong checksum", corrupt),
-        ("no header", 0u32.to_le_bytes().to_vec()),
+        ("no header", vec![1, 0, 0, 0, 0]),
         ("an oversized length", (32u32 << 20).to_le_bytes().to_vec()),
     ];
     for (name, frame) in cases {
@@ -53,6 +53,27 @@ fn a_frame_that_needs_the_driver_closes_the_lane_after_the_frames_before_it() {
         assert!(socket.is_dropped() && !probe.is_empty(), "{name}");
         assert_eq!(voter.standby().replies, replies + 1, "{name}");
     }
+}
+
+#[test]
+fn the_frames_behind_fences_wait_for_two_iterations_of_the_event_loop() {
+    let (mut voter, socket) = Process::voter_with_lane();
+    let (frame, replies) = (acknowledgement(TERM), voter.standby().replies);
+    voter.logs.fence_lane(STANDBY);
+    voter.advance();
+    let fence = socket.wire().output.clone();
+    socket.receive(&[&frame[..], &fence, &frame, &fence, &frame].concat());
+    voter.advance();
+    // This fence arrives too late for the same wait.
+    socket.receive(&[&fence[..], &frame].concat());
+    for handled in [1, 1, 3, 3] {
+        assert!(voter.logs.has_fences() && voter.logs.loan_deadlines().is_none());
+        assert_eq!(voter.standby().replies - replies, handled);
+        voter.logs.approach_fences();
+        voter.advance();
+    }
+    assert_eq!(voter.standby().replies - replies, 4);
+    assert!(!voter.logs.has_fences() && !socket.is_dropped());
 }
 
 /// Returns the number of entries in each frame that has any. All of `bytes` must be intact messages.

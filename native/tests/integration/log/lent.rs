@@ -1,6 +1,7 @@
 //! Rules G11 and G12.
 
 use super::{Process, TERM, TIMEOUT_MS, acknowledgement};
+use holdfast::log::frames::{PROPOSE, write_frame};
 use holdfast::log::{Condition, Conditions, Ms};
 
 impl Process {
@@ -41,10 +42,14 @@ fn a_frame_without_a_lane_or_a_report_needs_the_driver() {
 /// The poller reports input only once, so nothing would wake the disk thread for the rest.
 #[test]
 fn a_borrower_reads_all_input_or_hands_the_logs_back() {
-    const FRAMES: u64 = 5_000;
+    const FRAMES: u64 = 10;
     for is_late in [false, true] {
         let (mut voter, socket) = Process::voter_with_lane();
         let replies = voter.standby().replies;
+        // The first read ends between two frames, because empty proposals have 16 bytes. So it is no large transfer.
+        let mut proposal = Vec::new();
+        write_frame(&mut proposal, PROPOSE, 0, |_| {});
+        socket.receive(&proposal.repeat(16 * 1024));
         socket.receive(&acknowledgement(TERM).repeat(FRAMES as usize));
         assert_eq!(voter.advance_lent(is_late).is_none(), is_late);
         assert_eq!(voter.standby().replies - replies < FRAMES, is_late);
@@ -65,4 +70,19 @@ fn a_long_entry_stays_visible_to_the_driver_until_a_borrower_has_finished_it() {
     assert!(voter.advance_lent(false).is_some());
     assert!(voter.logs.executing.is_empty());
     assert_eq!(voter.log().entries.applied(), 2);
+}
+
+#[test]
+fn the_driver_polls_a_large_transfer_until_it_ends_or_stalls() {
+    let frame_start = [&1_000_000u32.to_le_bytes()[..], &[0; 100_000]].concat();
+    let (mut voter, socket) = Process::voter_with_lane();
+    socket.receive(&frame_start[..1_000]);
+    assert!(voter.advance_lent(false).is_some());
+    socket.receive(&frame_start[1_000..]);
+    assert_eq!(voter.advance_lent(false), None);
+    assert_eq!(voter.logs.advance(voter.time(), || false), Ok(voter.now + 1.0));
+    assert!(voter.logs.loan_deadlines().is_none());
+    voter.now += 100.0;
+    voter.advance();
+    assert!(voter.logs.loan_deadlines().is_some());
 }

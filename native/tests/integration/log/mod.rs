@@ -238,7 +238,7 @@ impl Process {
     fn advance(&mut self) -> Vec<u8> {
         let time = self.time();
         self.logs.take_requests(time.now);
-        self.logs.read_lanes(|| time.now).unwrap();
+        while self.logs.read_lanes(|| time.now).unwrap() {}
         while self.logs.advance(time, || false).unwrap() == AT_ONCE {}
         self.logs.outbox.take().unwrap_or_default()
     }
