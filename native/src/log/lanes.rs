@@ -25,7 +25,7 @@ const POLL_MS: Ms = 1.0;
 const FENCE: [u8; 4] = [0; 4];
 
 /// How far a lane is with a fence, which keeps its frames from overtaking one on the bulk connection. That frame was sent
-/// first, so it has been handled once the worker's event loop has polled its sockets after the fence arrived.
+/// first, so unless that connection is congested, it has been handled once the worker's event loop has polled its sockets after the fence arrived.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Fence {
     None,
@@ -221,6 +221,17 @@ impl<M: Machine> Logs<M> {
         }
         self.remove_broken_lanes(now);
         Ok(longest == READ_BYTES)
+    }
+
+    /// Like [`Logs::read_lanes`], for a lane that is about to close. The three rounds handle what waits behind a fence,
+    /// read the socket, and handle what that has left behind another fence.
+    pub fn read_past_fences(&mut self, now: impl Fn() -> Ms) -> Result<(), Fault> {
+        for _ in 0..3 {
+            self.approach_fences();
+            self.approach_fences();
+            self.read_lanes(&now)?;
+        }
+        Ok(())
     }
 
     fn receive_from_lane(&mut self, now: Ms, position: usize) -> Result<(), Fault> {

@@ -27,14 +27,15 @@ impl<M: Machine> Logs<M> {
     fn has_unreported_subscribers(&self) -> bool {
         let first = self.shard(0).filter(|_| self.lane_count() > 0);
         let registered = first.and_then(|log| log.machine.registered());
-        registered.is_some_and(|shard| shard.keyspace.listeners().broker().has_unreported())
+        registered.is_some_and(|shard| shard.keyspace.listeners().broker.has_unreported())
     }
 
     /// Returns `None` if the logs cannot be lent now. If the driver is waiting for a long entry, two threads would finish it.
     pub fn loan_deadlines(&self) -> Option<LoanDeadlines> {
         let is_executing = self.open_shards().any(|log| log.applying.executing().is_some());
         let timeout_at = |log: &ShardLog<M>| log.own.session.deadline().min(log.own.reads.deadline());
-        (!is_executing && !self.needs_driver()).then(|| LoanDeadlines {
+        let may_lend = !is_executing && !self.needs_driver() && !self.has_unreported_subscribers();
+        may_lend.then(|| LoanDeadlines {
             borrower: self.next_step_at(),
             driver: self.open_shards().map(timeout_at).fold(NEVER, Ms::min),
         })

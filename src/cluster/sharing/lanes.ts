@@ -28,12 +28,16 @@ export interface LanesDeps {
 /** The lanes of a process. */
 export class Lanes {
   readonly #deps: LanesDeps;
-  /** Whether any lane was opened or accepted since the last {@link close}. */
   #isUsed = false;
   #reopenAtMs: Milliseconds = 0;
 
   constructor(deps: LanesDeps) {
     this.#deps = deps;
+  }
+
+  /** Whether any lane was opened or accepted since the last {@link close}. */
+  get isUsed(): boolean {
+    return this.#isUsed;
   }
 
   /** The number of connected processes that have a lane. */

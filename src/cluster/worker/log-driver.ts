@@ -27,6 +27,8 @@ export interface LogDriverDeps extends LoanDeps {
   readonly clock: Clock;
   readonly network: Pick<Network, 'isUp' | 'hasCapacity' | 'sendFrames'>;
   readonly driver: (shard: ShardId) => Pick<ShardDriver, 'awaitEntry' | 'flush'> | undefined;
+  /** Whether this process may have a lane (rule G13). */
+  hasLanes(): boolean;
   /** Faults the store. */
   readonly fail: (error: unknown) => void;
 }
@@ -126,12 +128,13 @@ export class LogDriver {
 
   /**
    * Called when frames, requests or disk completions arrive. A lone write is processed immediately. Under load, the
-   * events of one event loop iteration are batched.
+   * events of one event loop iteration are batched. So they are with lanes, where a write would otherwise leave ahead of
+   * the subscriber counts that this iteration is about to send.
    */
   wake(): void {
-    const { alarm, clock } = this.#deps;
+    const { alarm, clock, hasLanes } = this.#deps;
     alarm.maintainAfterTraffic();
-    if (this.#isDeferred || clock.now() < this.#busyUntil) this.advanceSoon();
+    if (this.#isDeferred || hasLanes() || clock.now() < this.#busyUntil) this.advanceSoon();
     else this.advance();
   }
 
@@ -191,13 +194,17 @@ export class LogDriver {
 
   /** A lane waits at a fence until this thread has read the bulk connection (rule G13). */
   #approachFencesSoon(): void {
-    const { logs, clock } = this.#deps;
-    if (this.#isApproachingFences || !this.#isRunning || !logs.hasFences()) return;
+    const { logs, clock, hasLanes, fail } = this.#deps;
+    if (this.#isApproachingFences || !this.#isRunning || !hasLanes() || !logs.hasFences()) return;
     this.#isApproachingFences = true;
     clock.defer(() => {
       this.#isApproachingFences = false;
       if (!this.#isRunning) return;
-      this.logs.approachFences();
+      try {
+        this.logs.approachFences();
+      } catch (error) {
+        fail(error);
+      }
       this.advance();
     });
   }

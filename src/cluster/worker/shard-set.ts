@@ -143,6 +143,7 @@ export class ShardSet {
       network,
       alarm: this.alarm,
       timeoutMs: setup.settings.timeoutMs,
+      hasLanes: () => this.#lanes.isUsed,
       hasBorrower: () => this.#hasBorrower,
       driver: (shard) => this.driver(shard),
       fail: (error) => this.fault(failureOf(error)),

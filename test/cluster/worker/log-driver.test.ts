@@ -17,6 +17,7 @@ test('busy logs yield, and only briefly delay the work that follows the requests
     network: { isUp: () => true, hasCapacity: () => true, sendFrames: () => true },
     alarm: { atMs: 0, set: () => {}, maintainAfterTraffic: () => {} },
     timeoutMs: 1_000,
+    hasLanes: () => false,
     hasBorrower: () => false,
     driver: () => undefined,
     fail: (error) => expect.fail(String(error)),

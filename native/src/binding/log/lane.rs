@@ -225,7 +225,7 @@ impl Logs {
         self.shared.with(|state| {
             // The news of a disconnect can overtake the voter's last `append`, which callers are waiting for.
             if peer.is_some() {
-                state.logs.read_lanes(|| self.now_after(now))?;
+                state.logs.read_past_fences(|| self.now_after(now))?;
             }
             state.logs.close_lanes(now, peer.map(|id| id as u64));
             Ok(())

@@ -76,6 +76,20 @@ fn the_frames_behind_fences_wait_for_two_iterations_of_the_event_loop() {
     assert!(!voter.logs.has_fences() && !socket.is_dropped());
 }
 
+#[test]
+fn no_fence_hides_the_last_frames_of_a_peer() {
+    let (mut voter, socket) = Process::voter_with_lane();
+    let (fenced, replies) = (
+        [&[0; 4][..], &acknowledgement(TERM)].concat(),
+        voter.standby().replies,
+    );
+    socket.receive(&fenced);
+    voter.advance();
+    socket.receive(&fenced);
+    voter.logs.read_past_fences(|| voter.now).unwrap();
+    assert_eq!(voter.standby().replies - replies, 2);
+}
+
 /// Returns the number of entries in each frame that has any. All of `bytes` must be intact messages.
 fn entry_counts(mut bytes: &[u8]) -> Vec<usize> {
     let mut counts = Vec::new();
