@@ -235,21 +235,16 @@ impl<M: Machine> Logs<M> {
     }
 
     fn receive_from_lane(&mut self, now: Ms, position: usize) -> Result<(), Fault> {
-        let mut bytes = std::mem::take(&mut self.lanes.open[position].received);
-        if self.lanes.open[position].peer == 0
-            && let Some(hello) = bytes.first_chunk()
-        {
-            self.identify_lane(position, MemberId::from_le_bytes(*hello));
-            bytes.drain(..size_of::<MemberId>());
-        }
+        self.identify_lane(position);
         let Lane { peer, fence, .. } = self.lanes.open[position];
-        let mut handled = 0;
-        while peer != 0 {
-            handled += self.receive(now, peer, &bytes[handled..])?;
-            if fence != Fence::Passed || !bytes[handled..].starts_with(&FENCE) {
-                break;
-            }
+        if peer == 0 {
+            return Ok(());
+        }
+        let mut bytes = std::mem::take(&mut self.lanes.open[position].received);
+        let mut handled = self.receive(now, peer, &bytes)?;
+        while fence == Fence::Passed && bytes[handled..].starts_with(&FENCE) {
             handled += FENCE.len();
+            handled += self.receive(now, peer, &bytes[handled..])?;
         }
         let lane = &mut self.lanes.open[position];
         lane.received = if handled == 0 {
@@ -257,7 +252,7 @@ impl<M: Machine> Logs<M> {
         } else {
             bytes.split_off(handled)
         };
-        if peer != 0 && lane.received.starts_with(&FENCE) {
+        if lane.received.starts_with(&FENCE) {
             lane.fence = if fence == Fence::None {
                 Fence::Reached
             } else {
@@ -268,13 +263,21 @@ impl<M: Machine> Logs<M> {
         lane.fence = Fence::None;
         // A complete frame that is left needs the driver. It counts as lost, and later frames take the bulk connection.
         let is_stuck = |length| length <= lane.received.len() || length > FRAME_BYTES_MAX;
-        lane.is_broken |= peer != 0 && Frame::length(&lane.received).is_some_and(is_stuck);
+        lane.is_broken |= Frame::length(&lane.received).is_some_and(is_stuck);
         Ok(())
     }
 
+    /// Handles the hello of a new lane, once it has arrived.
+    ///
     /// The driver closes the lane of a peer that disconnects, so it must not be opened after that. A second lane of one
     /// peer is refused, because the first may still hold frames. The standby asks again.
-    fn identify_lane(&mut self, position: usize, peer: MemberId) {
+    fn identify_lane(&mut self, position: usize) {
+        let lane = &mut self.lanes.open[position];
+        let Some(&hello) = lane.received.first_chunk().filter(|_| lane.peer == 0) else {
+            return;
+        };
+        lane.received.drain(..hello.len());
+        let peer = MemberId::from_le_bytes(hello);
         let leader = self.shard(0).and_then(|log| log.leader.as_ref());
         let is_connected = leader.is_some_and(|leader| leader.followers().iter().any(|one| one.id == peer));
         match is_connected && self.lanes.open.iter().all(|lane| lane.peer != peer) {
