@@ -255,7 +255,8 @@ test('a store that is not used calls no stub for Date.now', async () => {
   await setUp();
   const times = [1, 2];
   vi.spyOn(Date, 'now').mockImplementation(() => times.shift() ?? 0);
-  await sleep(50);
+  // The store's periodic checks run once a second.
+  await sleep(1_100);
   expect(times).toEqual([1, 2]);
 });
 

@@ -18,6 +18,8 @@ export class FaultWatch {
   /** Whether a restart would silently serve other data or none, because the only copy is no longer at its path. */
   isRestartUnsafe = false;
   readonly #engine: Engine;
+  /** Read only once, because the getter reads a test's `Date`, whose stub may count its calls. */
+  readonly #keyspaces: readonly number[];
   readonly #events: StoreEmitter;
   /** Set from the end of `open()` until `close()` is called. */
   #open: { readonly isShared: boolean } | undefined;
@@ -26,6 +28,7 @@ export class FaultWatch {
   /** `onFault` runs before the application's listeners. Use it instead of a listener, which would count as one of them. */
   constructor(engine: Engine, events: StoreEmitter, onFault: (error: HoldfastError) => void) {
     this.#engine = engine;
+    this.#keyspaces = engine.data?.keyspaces ?? [];
     this.#events = events;
     events.prependOnceListener('fault', (error) => {
       this.error = error;
@@ -70,7 +73,7 @@ export class FaultWatch {
   }
 
   #checkKeyspaces(): void {
-    for (const id of this.#engine.data?.keyspaces ?? []) native.checkNotFaulted(id);
+    for (const id of this.#keyspaces) native.checkNotFaulted(id);
   }
 
   close(): void {
