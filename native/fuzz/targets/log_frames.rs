@@ -283,10 +283,10 @@ impl Driver {
 
     /// Returns false if there is no lane, or if the log has closed it before the last piece.
     fn send_over_lane(&mut self, mut bytes: &[u8]) -> Result<bool, Fault> {
-        let Some(Lane { pieces, lengths }) = &mut self.lane else {
-            return Ok(false);
-        };
         while !bytes.is_empty() {
+            let Some(Lane { pieces, lengths }) = &mut self.lane else {
+                return Ok(false);
+            };
             lengths.rotate_left(1);
             let (piece, rest) = bytes.split_at(bytes.len().min(usize::from(lengths[0]) + 1));
             if pieces.send(piece.to_vec()).is_err() {
@@ -295,7 +295,7 @@ impl Driver {
             self.read_lane()?;
             bytes = rest;
         }
-        Ok(true)
+        Ok(self.lane.is_some())
     }
 
     /// Tries each parser that the driver calls for the frames that the log has left to it.
