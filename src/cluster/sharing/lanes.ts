@@ -12,7 +12,7 @@ import type { Clock } from '../clock.js';
 import type { ShardDriver } from '../shard/shard-driver.js';
 import type { Network } from '../transport.js';
 
-/** The least time between two lanes of a standby. Meanwhile, the frame that closed a lane takes the bulk connection. */
+/** The least time between two lanes of a standby. It lets a configuration that closed a lane cross the bulk connection. */
 const REOPEN_MS = 1_000;
 
 /** Dependencies of {@link Lanes}. */

@@ -128,7 +128,7 @@ export class LogDriver {
 
   /**
    * Called when frames, requests or disk completions arrive. A lone write is processed immediately. Under load, the
-   * events of one event loop iteration are batched. So they are with lanes, where a write would otherwise leave ahead of
+   * events of one event loop iteration are batched. A process with lanes always batches, or a write would leave ahead of
    * the subscriber counts that this iteration is about to send.
    */
   wake(): void {

@@ -49,6 +49,18 @@ describe.runIf(has('Linux'))('a lane', () => {
     expect(socketsOf(standby)).toEqual(sockets);
   });
 
+  test('passes the fences behind subscriber counts, in both directions', async () => {
+    await using workers = new CountingWorkers(FEW_TIMERS);
+    const { standby, both, sockets } = await startPair(workers);
+    for (const [at, worker] of both.entries()) {
+      await worker.ask('openFeed', 'news', 'subscribe', 'news');
+      expect(await standby.ask('call', 'INCR', 'n')).toBe(at + 1);
+    }
+    await workers.untilLanesOpen();
+    // The first subscription adds a wake-up socket.
+    expect(socketsOf(standby)).toEqual(expect.arrayContaining(sockets));
+  });
+
   test('of a stopped standby fills without holding up the voter, and drains when the standby resumes', async () => {
     await using workers = new CountingWorkers({ ...FEW_TIMERS, fsync: 'everysec' });
     const { active, standby: stopped, sockets } = await startPair(workers);
