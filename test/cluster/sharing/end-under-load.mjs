@@ -1,5 +1,5 @@
 // Opens the directory in a thread, and ends that thread in the middle of its writes: by close(), by terminate(), and last
-// by process.exit(). Prints the last acknowledged count. Fails if a write is lost, or a thread or descriptor is left.
+// by process.exit(). Prints each acknowledged count. Fails if a write is lost or repeated, or a thread or descriptor is left.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readdirSync, readFileSync, writeSync } from 'node:fs';
@@ -31,12 +31,19 @@ async function until(what, isDone) {
 async function write({ dir, acknowledged }) {
   const { open } = await import('holdfast');
   const store = await open({ dir });
-  assert(Number(await store.get('n')) >= acknowledged[0], 'an acknowledged write is lost');
+  let last = Number(await store.get('n'));
+  assert(last >= acknowledged[0], 'an acknowledged write is lost');
+  const record = (count) => {
+    assert.equal(count, ++last, 'a write is lost or repeated');
+    Atomics.store(acknowledged, 0, count);
+    // The main thread cannot print the last count, because this thread keeps writing after the `exit` event.
+    writeSync(1, `${count}\n`);
+  };
   parentPort.once('message', () => store.close());
   try {
     for (;;) {
-      Atomics.store(acknowledged, 0, await store.incr('n'));
-      Atomics.store(acknowledged, 0, await store.call('EVAL', SLOW_INCR, 1, 'n'));
+      record(await store.incr('n'));
+      record(await store.call('EVAL', SLOW_INCR, 1, 'n'));
     }
   } catch (error) {
     if (error.code !== 'CLOSED') throw error;
@@ -68,7 +75,6 @@ async function main(dir) {
     await until('no descriptor is left', () => descriptors().length <= first.descriptors);
   }
   await startWriter(dir, acknowledged);
-  process.on('exit', () => writeSync(1, String(Atomics.load(acknowledged, 0))));
   process.exit();
 }
 

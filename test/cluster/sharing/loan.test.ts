@@ -151,8 +151,9 @@ describe('during a loan', () => {
       const { stdout, ...rest } = await ended;
       expect(rest).toEqual({ exitCode: 0, signal: null, stderr: '' });
       const reader = active ?? (await workers.start());
+      const acknowledged = Number(stdout.trim().split('\n').at(-1));
       // The write in flight may have taken effect.
-      expect([0, 1]).toContain(Number(await reader.ask('call', 'GET', 'n')) - Number(stdout));
+      expect([0, 1]).toContain(Number(await reader.ask('call', 'GET', 'n')) - acknowledged);
     },
   );
 });
