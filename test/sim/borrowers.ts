@@ -86,8 +86,17 @@ export class Borrowers {
     if (events.length === 0) return;
     this.#loans.counts.laneEvents++;
     if (this.#loans.disturbs(this.#loans.swarm.cutChance)) this.cutLanes();
+    if (this.#loans.disturbs(this.#loans.swarm.fenceChance)) this.#fenceLanes();
     this.#hasLaneEvent = true;
     this.wakeDisk();
+  }
+
+  #fenceLanes(): void {
+    const process = this.#process;
+    process.after(0, 'io', () => {
+      process.world.trace(() => `${process.peer.id} sends fences`);
+      for (const peer of process.run?.network.connected.keys() ?? []) process.worker.fenceLane(peer);
+    });
   }
 
   /** Closes all lanes of this process, as after a failed read. The frames in them are lost. */

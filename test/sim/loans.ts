@@ -24,6 +24,8 @@ export interface LoanSwarm {
   readonly failureChance: number;
   /** The chance that a process closes its lanes instead of reading what has arrived. */
   readonly cutChance: number;
+  /** The chance that a process sends fences after a lane event, as a change of its subscribers would make it do. */
+  readonly fenceChance: number;
 }
 
 /** Every process lends its logs, and nothing disturbs a loan or a lane. */
@@ -35,6 +37,7 @@ export const RELIABLE_LOANS: LoanSwarm = {
   laneBytes: 200_000,
   failureChance: 0,
   cutChance: 0,
+  fenceChance: 0,
 };
 
 /** Adds loans and lanes to most schedules. As in production, partial replication has none. */
@@ -48,6 +51,7 @@ export function withLoans(swarm: Swarm, random: Random): Swarm {
     laneBytes: random.pick([500, 4_000, 200_000]),
     failureChance: random.pick([0, 0, 0, 0.2]),
     cutChance: random.pick([0, 0, 0.001, 0.01]),
+    fenceChance: random.pick([0, 0.01, 0.1]),
   };
   return { ...swarm, loans };
 }

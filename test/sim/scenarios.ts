@@ -53,21 +53,24 @@ async function startWithLane(stage: Stage, member: Peer): Promise<Process> {
   return standby;
 }
 
-/** Sends a write, calls `onSent`, and requires that the write succeeds or fails within `limitMs`. */
+/** Sends a write, calls `onSent`, and requires that the write has the `expected` outcome within `limitMs`. */
 async function requireOutcome(
   stage: Stage,
   process: Process,
+  expected: 'succeeded' | 'failed',
   limitMs: number,
   onSent = async () => {},
 ): Promise<void> {
-  let hasOutcome = false;
-  const settle = () => {
-    hasOutcome = true;
+  let outcome: typeof expected | undefined;
+  const settle = (how: typeof expected) => () => {
+    outcome = how;
   };
-  process.enter('io', () => void process.clients[0]?.request(['INCR', 'a'], decodeText).then(settle, settle));
+  const write = () => process.clients[0]?.request(['INCR', 'a'], decodeText);
+  process.enter('io', () => void write()?.then(settle('succeeded'), settle('failed')));
   await onSent();
-  await stage.wait(limitMs, () => hasOutcome);
-  check(hasOutcome, 'timely outcome', () => `a write of ${process.peer.id} takes more than ${limitMs} ms`);
+  await stage.wait(limitMs, () => outcome !== undefined);
+  const describe = () => `a write of ${process.peer.id} has not ${expected} after ${limitMs} ms`;
+  check(outcome === expected, 'timely outcome', describe);
 }
 
 async function freezeBesideStandby(stage: Stage, member: Peer): Promise<void> {
@@ -216,7 +219,7 @@ export const SCENARIOS = {
       a.disk.trouble = 'hung';
       await stage.write(a, 1);
       // G12 allows 100 ms.
-      await requireOutcome(stage, a.process as Process, TIMEOUT_MS + 110);
+      await requireOutcome(stage, a.process as Process, 'failed', TIMEOUT_MS + 110);
     },
   },
   /** The voter's end of a lane closes before it has read a request. */
@@ -228,7 +231,7 @@ export const SCENARIOS = {
       const laneEvents = () => stage.world.loans?.counts.laneEvents;
       const before = laneEvents();
       // The resend follows a backoff of 20 ms, whereas the check for lost requests takes a second.
-      await requireOutcome(stage, standby, 60, async () => {
+      await requireOutcome(stage, standby, 'succeeded', 60, async () => {
         await stage.wait(20, () => laneEvents() !== before);
         a.process?.borrowers?.cutLanes();
       });

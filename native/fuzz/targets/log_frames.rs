@@ -14,13 +14,15 @@ use holdfast::state_machine::{EntryPayload, Outcome, Outcomes, SessionId, StateM
 use holdfast::version;
 use holdfast_fuzz::log_frames::{Body, Number, SELF, Scene, WALL_MS, request, sized};
 use libfuzzer_sys::fuzz_target;
-use std::io::{self, ErrorKind::WouldBlock, Read};
+use std::io::ErrorKind::{BrokenPipe, WouldBlock};
+use std::io::{self, Read};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 
 /// The other voters. The first one leads unless the receiver does.
 const PEERS: [u64; 2] = [2, 3];
 const STEPS_MAX: usize = 40;
+const FENCE: [u8; 4] = [0; 4];
 
 struct State(StateMachine, Arc<Registered>);
 
@@ -83,6 +85,7 @@ impl Machine for State {
 /// The log's end of a lane. Each read returns one piece.
 struct Socket {
     pieces: Receiver<Vec<u8>>,
+    written: Sender<u8>,
     /// The most that one write takes. With 0, the lane stays full.
     write_bytes: usize,
 }
@@ -97,10 +100,12 @@ impl LaneSocket for Socket {
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self.write_bytes {
-            0 => Err(WouldBlock.into()),
-            most => Ok(bytes.len().min(most)),
+        if self.write_bytes == 0 {
+            return Err(WouldBlock.into());
         }
+        let taken = &bytes[..bytes.len().min(self.write_bytes)];
+        let sent = taken.iter().try_for_each(|&byte| self.written.send(byte));
+        sent.map(|()| taken.len()).map_err(|_| BrokenPipe.into())
     }
 
     fn await_room(&mut self, _: bool) -> io::Result<()> {
@@ -113,6 +118,33 @@ struct Lane {
     pieces: Sender<Vec<u8>>,
     /// The lengths of the pieces, less one, which repeat.
     lengths: [u8; 3],
+    written: Receiver<u8>,
+    /// The written bytes that are not a complete hello, fence or frame yet.
+    incomplete: Vec<u8>,
+    awaits_hello: bool,
+}
+
+impl Lane {
+    /// Returns the frames that the log has written since the last call, without the hello and the fences.
+    fn take_frames(&mut self) -> Vec<u8> {
+        let mut frames = Vec::new();
+        for byte in self.written.try_iter() {
+            self.incomplete.push(byte);
+            if self.awaits_hello && self.incomplete == SELF.to_le_bytes() {
+                self.awaits_hello = false;
+                self.incomplete.clear();
+            } else if self.incomplete == FENCE {
+                self.incomplete.clear();
+            } else if !self.awaits_hello && Frame::length(&self.incomplete) == Some(self.incomplete.len()) {
+                assert!(
+                    Frame::split(&self.incomplete).is_some(),
+                    "a lane has torn a frame"
+                );
+                frames.append(&mut self.incomplete);
+            }
+        }
+        frames
+    }
 }
 
 #[derive(Debug, Arbitrary)]
@@ -141,6 +173,8 @@ enum Step {
         write_bytes: u8,
     },
     EndLane,
+    SendFence,
+    ReceiveFence,
 }
 
 /// The part of the shard worker that the log needs.
@@ -252,10 +286,18 @@ impl Driver {
     ) -> Result<(), Fault> {
         self.end_lane()?;
         let (sender, pieces) = channel();
-        let socket = Box::new(Socket { pieces, write_bytes });
+        let (writer, written) = channel();
+        let socket = Box::new(Socket {
+            pieces,
+            written: writer,
+            write_bytes,
+        });
         self.lane = Some(Lane {
             pieces: sender,
             lengths,
+            written,
+            incomplete: Vec::new(),
+            awaits_hello: hello.is_none(),
         });
         match hello {
             Some(id) => {
@@ -284,7 +326,7 @@ impl Driver {
     /// Returns false if there is no lane, or if the log has closed it before the last piece.
     fn send_over_lane(&mut self, mut bytes: &[u8]) -> Result<bool, Fault> {
         while !bytes.is_empty() {
-            let Some(Lane { pieces, lengths }) = &mut self.lane else {
+            let Some(Lane { pieces, lengths, .. }) = &mut self.lane else {
                 return Ok(false);
             };
             lengths.rotate_left(1);
@@ -390,6 +432,8 @@ impl Driver {
                 write_bytes,
             } => self.open_lane(hello, lengths, write_bytes.into())?,
             Step::EndLane => self.end_lane()?,
+            Step::SendFence => self.logs.fence_lane(PEERS[0]),
+            Step::ReceiveFence => _ = self.send_over_lane(&FENCE)?,
         }
         self.advance()
     }
@@ -410,6 +454,9 @@ impl Driver {
         loop {
             let next = self.logs.advance(time, || false)?;
             while let Some(bytes) = self.logs.outbox.take() {
+                self.check_sent(&bytes);
+            }
+            if let Some(bytes) = self.lane.as_mut().map(Lane::take_frames) {
                 self.check_sent(&bytes);
             }
             if self.log().applying.is_paused() {
