@@ -29,7 +29,7 @@ async function withPm2(): Promise<{ guide: Guide; port: number }> {
 }
 
 test.runIf(has('curl'))(
-  'PM2 starts workers that share a store, which survives kills, and no request fails in a reload',
+  'PM2 starts workers that share a store, which survives kills, and the service stays up in a reload',
   {
     timeout: 180_000,
   },

@@ -69,7 +69,7 @@ async function requireOutcome(
   process.enter('io', () => void write()?.then(settle('succeeded'), settle('failed')));
   await onSent();
   await stage.wait(limitMs, () => outcome !== undefined);
-  const describe = () => `a write of ${process.peer.id} has not ${expected} after ${limitMs} ms`;
+  const describe = () => `a write of ${process.peer.id} has ${outcome ?? 'not ended'} within ${limitMs} ms`;
   check(outcome === expected, 'timely outcome', describe);
 }
 

@@ -126,25 +126,46 @@ struct Lane {
 
 impl Lane {
     /// Returns the frames that the log has written since the last call, without the hello and the fences.
-    fn take_frames(&mut self) -> Vec<u8> {
+    fn take_frames(&mut self) -> Vec<Vec<u8>> {
         let mut frames = Vec::new();
         for byte in self.written.try_iter() {
             self.incomplete.push(byte);
-            if self.awaits_hello && self.incomplete == SELF.to_le_bytes() {
-                self.awaits_hello = false;
-                self.incomplete.clear();
+            if self.awaits_hello {
+                assert!(
+                    SELF.to_le_bytes().starts_with(&self.incomplete),
+                    "the hello is wrong"
+                );
+                self.awaits_hello = self.incomplete.len() < size_of_val(&SELF);
+                if !self.awaits_hello {
+                    self.incomplete.clear();
+                }
             } else if self.incomplete == FENCE {
                 self.incomplete.clear();
-            } else if !self.awaits_hello && Frame::length(&self.incomplete) == Some(self.incomplete.len()) {
-                assert!(
-                    Frame::split(&self.incomplete).is_some(),
-                    "a lane has torn a frame"
-                );
-                frames.append(&mut self.incomplete);
+            } else if is_whole_frame(&self.incomplete) {
+                frames.push(std::mem::take(&mut self.incomplete));
             }
         }
         frames
     }
+}
+
+/// Panics if `bytes` are not the start of an intact frame. Unlike [`Frame::split`], this accepts all kinds.
+fn is_whole_frame(bytes: &[u8]) -> bool {
+    let Some((header, body)) = bytes.split_first_chunk::<16>() else {
+        return false;
+    };
+    let (length, inverted) = (&header[..4], &header[12..]);
+    assert!(
+        length.iter().zip(inverted).all(|(a, b)| *a == !b),
+        "a lane has torn a header"
+    );
+    if Frame::length(bytes) != Some(bytes.len()) {
+        return false;
+    }
+    let mut intact = Vec::new();
+    frames::write_frame(&mut intact, header[5], 0, |out| out.extend(body));
+    assert!(intact == bytes, "a lane has torn a frame");
+    true
 }
 
 #[derive(Debug, Arbitrary)]
@@ -456,8 +477,8 @@ impl Driver {
             while let Some(bytes) = self.logs.outbox.take() {
                 self.check_sent(&bytes);
             }
-            if let Some(bytes) = self.lane.as_mut().map(Lane::take_frames) {
-                self.check_sent(&bytes);
+            for frame in self.lane.as_mut().map(Lane::take_frames).unwrap_or_default() {
+                self.check_sent(&frame);
             }
             if self.log().applying.is_paused() {
                 self.log().resume(now)?;

@@ -1,8 +1,9 @@
 // Opens the directory in a thread, and ends that thread in the middle of its writes: by close(), by terminate(), and last
-// by process.exit(). Prints each acknowledged count. Fails if a write is lost or repeated, or a thread or descriptor is left.
+// by process.exit(). Keeps the last acknowledged count in a file.
+// Fails if a write is lost or repeated, or a thread or descriptor is left.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, writeSync } from 'node:fs';
+import { openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 
@@ -28,16 +29,18 @@ async function until(what, isDone) {
     assert(performance.now() < endMs, `waited in vain until ${what}`);
 }
 
-async function write({ dir, acknowledged }) {
+async function write({ dir, acknowledged, countFile }) {
   const { open } = await import('holdfast');
   const store = await open({ dir });
-  let last = Number(await store.get('n'));
-  assert(last >= acknowledged[0], 'an acknowledged write is lost');
+  assert(Number(await store.get('n')) >= acknowledged[0], 'an acknowledged write is lost');
+  // The first count is not checked, because the previous writer's last write may commit after the read above.
+  let last;
   const record = (count) => {
-    assert.equal(count, ++last, 'a write is lost or repeated');
+    assert(last === undefined || count === last + 1, 'a write is lost or repeated');
+    last = count;
     Atomics.store(acknowledged, 0, count);
-    // The main thread cannot print the last count, because this thread keeps writing after the `exit` event.
-    writeSync(1, `${count}\n`);
+    // The main thread cannot record the last count, because this thread keeps writing after the `exit` event.
+    writeSync(countFile, String(count), 0);
   };
   parentPort.once('message', () => store.close());
   try {
@@ -50,8 +53,9 @@ async function write({ dir, acknowledged }) {
   }
 }
 
-async function startWriter(dir, acknowledged) {
-  const writer = new Worker(new URL(import.meta.url), { workerData: { dir, acknowledged } });
+async function startWriter(shared) {
+  const { acknowledged } = shared;
+  const writer = new Worker(new URL(import.meta.url), { workerData: shared });
   // A standby has a disk thread only while it has a lane.
   await until('the disk thread runs', () => threads().includes('holdfast-disk'));
   const count = Atomics.load(acknowledged, 0) + 30;
@@ -59,23 +63,24 @@ async function startWriter(dir, acknowledged) {
   return writer;
 }
 
-async function main(dir) {
+async function main(dir, countPath) {
   const acknowledged = new Int32Array(new SharedArrayBuffer(4));
+  const shared = { dir, acknowledged, countFile: openSync(countPath, 'w') };
   const close = (writer) => {
     writer.postMessage('close');
     return once(writer, 'exit');
   };
   let first;
   for (const end of [close, (writer) => writer.terminate(), close]) {
-    await end(await startWriter(dir, acknowledged));
+    await end(await startWriter(shared));
     await until('no native thread is left', () => !threads().some((name) => name.startsWith('holdfast-')));
     // Node.js keeps some threads and descriptors after their first use.
     first ??= { threads: threads().length, descriptors: descriptors().length };
     await until('no worker thread is left', () => threads().length <= first.threads);
     await until('no descriptor is left', () => descriptors().length <= first.descriptors);
   }
-  await startWriter(dir, acknowledged);
+  await startWriter(shared);
   process.exit();
 }
 
-await (isMainThread ? main(process.argv[2]) : write(workerData));
+await (isMainThread ? main(...process.argv.slice(2)) : write(workerData));

@@ -1,4 +1,5 @@
 /** Native threads advance a sole voter's logs while its shard worker sleeps (rules G11 and G12). */
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -146,12 +147,13 @@ describe('during a loan', () => {
       await using workers = new Workers();
       const active = role === 'standby' ? await workers.start() : undefined;
       const script = join(import.meta.dirname, 'end-under-load.mjs');
-      const { child, ended } = startProgram(process.execPath, [script, workers.dir]);
+      using scratch = temporaryDirectory();
+      const countPath = join(scratch.path, 'count');
+      const { child, ended } = startProgram(process.execPath, [script, workers.dir, countPath]);
       onTestFinished(() => kill(child));
-      const { stdout, ...rest } = await ended;
-      expect(rest).toEqual({ exitCode: 0, signal: null, stderr: '' });
+      expect(await ended).toEqual({ exitCode: 0, signal: null, stdout: '', stderr: '' });
       const reader = active ?? (await workers.start());
-      const acknowledged = Number(stdout.trim().split('\n').at(-1));
+      const acknowledged = Number(readFileSync(countPath, 'utf8'));
       // The write in flight may have taken effect.
       expect([0, 1]).toContain(Number(await reader.ask('call', 'GET', 'n')) - acknowledged);
     },
