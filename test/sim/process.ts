@@ -218,10 +218,13 @@ export class Process {
     const { deployment } = this.peer;
     if (deployment !== undefined) watchLineage(this.world, deployment, this.peer, run);
     const { alarm } = run.shards;
+    // `Alarm.set` still calls `start` after a stop, for example when a connection closes. The alarm ignores that call.
+    let hasStopped = false;
     for (const step of ['start', 'stop'] as const) {
       const original = alarm[step].bind(alarm);
       alarm[step] = () => {
-        this.#isTicking = step === 'start';
+        if (!hasStopped) this.#isTicking = step === 'start';
+        hasStopped ||= step === 'stop';
         original();
       };
     }
