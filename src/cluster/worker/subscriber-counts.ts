@@ -22,10 +22,12 @@ const Flag = {
   own: 1,
   /** The receiver now has all counts of the process. */
   complete: 2,
-  /** When this view ends, the process is expected back on another connection. */
+  /** When this view ends, the process is expected back on another connection. With `own`, only in an announcement. */
   returns: 4,
   /** The sender no longer relays the process. */
   ended: 8,
+  /** The frame only sets or clears `returns` for the sender. */
+  announcement: 16,
 } as const;
 
 /** The topic byte followed by the channel or pattern name, as a latin1 string. */
@@ -125,8 +127,14 @@ export class SubscriberCounts {
   /** Tells the other processes whether this one is about to disconnect only to start its next run. */
   announceReturn(returns: boolean): void {
     this.#returns = returns;
-    for (const remote of this.#remotes.values()) enqueue(remote, this.#id, []);
-    this.send();
+    for (const id of this.#remotes.keys()) this.#announceTo(id);
+  }
+
+  /** Uses both connections, because the peer drops both at the first `bye`, with any unread frames on the other one. */
+  #announceTo(id: MemberId): void {
+    const flags = Flag.own | Flag.announcement | (this.#returns ? Flag.returns : 0);
+    const frame = encodeCounts(this.#id, flags, [], () => 0);
+    for (const connection of ['control', 'bulk'] as const) this.#run?.network.send(id, connection, frame);
   }
 
   /** Ends a run. A standby can get the lock before it notices that the `active` process has exited. */
@@ -150,6 +158,7 @@ export class SubscriberCounts {
     this.down(peer.id);
     const remote: Remote = { peer, views: new Map(), unsent: new Map() };
     this.#remotes.set(peer.id, remote);
+    if (this.#returns) this.#announceTo(peer.id);
     for (const { id, views } of this.#processes.values())
       for (const view of views) if (this.#relays(view, peer)) enqueue(remote, id, view.counts.keys());
     // Our own counts go last, so that `untilReported` in the peer also waits for the relayed ones.
@@ -168,8 +177,9 @@ export class SubscriberCounts {
     const remote = this.#remotes.get(from);
     const { id, flags, counts } = decodeCounts(body);
     if (remote === undefined || id === this.#id) return;
-    const view = remote.views.get(id) ?? this.#newView(remote, id, (flags & Flag.own) !== 0);
-    view.returns = (flags & Flag.returns) !== 0;
+    const isOwn = (flags & Flag.own) !== 0;
+    const view = remote.views.get(id) ?? this.#newView(remote, id, isOwn);
+    if (!isOwn || flags & Flag.announcement) view.returns = (flags & Flag.returns) !== 0;
     if (flags & Flag.ended) {
       remote.views.delete(id);
       this.#end(view);
@@ -292,10 +302,8 @@ export class SubscriberCounts {
 
   #encode(id: ProcessId, to: ConnectedPeer, names: readonly Name[], isLast: boolean): Uint8Array {
     const complete = isLast ? Flag.complete : 0;
-    if (id === this.#id) {
-      const flags = Flag.own | complete | (this.#returns ? Flag.returns : 0);
-      return encodeCounts(id, flags, names, (name) => this.#own.get(name) ?? 0);
-    }
+    if (id === this.#id)
+      return encodeCounts(id, Flag.own | complete, names, (name) => this.#own.get(name) ?? 0);
     const { views = [], isLost = true } = this.#processes.get(id) ?? {};
     const relayed = views.filter((view) => this.#relays(view, to));
     if (relayed.length === 0) return encodeCounts(id, Flag.ended | (isLost ? 0 : Flag.returns), [], () => 0);
