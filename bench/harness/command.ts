@@ -26,7 +26,7 @@ interface Flags extends Partial<Record<(typeof SIZES)[number], true>> {
   readonly from?: string;
   readonly compare?: string;
   readonly builds?: string;
-  readonly only?: string;
+  readonly only?: readonly string[];
 }
 
 /** Each run has its own directory by default, so that a short run does not replace the result of a long one. */
@@ -50,7 +50,11 @@ function parse(): { names: string[]; flags: Flags } {
       '--builds <checkout>',
       'take turns with another built checkout or an unpacked tarball, in cluster questions or in "calls [names...]" (default)',
     )
-    .option('--only <text>', 'in cluster questions, run only the turns whose names contain this text')
+    .option(
+      '--only <text>',
+      'in cluster questions, run only the turns whose names contain this text; repeat it to add more turns',
+      (text, earlier: string[] = []) => [...earlier, text],
+    )
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE))
     .parse();
   return { names: command.args, flags: command.opts<Flags>() };
@@ -73,7 +77,7 @@ interface Run {
   readonly questions: readonly Question[];
   readonly size: Size;
   readonly otherBuild: string | undefined;
-  readonly only: string | undefined;
+  readonly only: readonly string[] | undefined;
   readonly signal: AbortSignal;
   /**
    * Saves the partial result after each question, so that killing this process loses at most one question.

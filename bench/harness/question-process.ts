@@ -1,6 +1,6 @@
 /**
  * The process of one question. Its arguments are the catalogue's URL, the id, the size, the scratch directory, any other
- * build, and the text of `--only`.
+ * build, and the text of each `--only`.
  */
 import { spawn } from 'node:child_process';
 import { withDependencies } from '../builds/dependencies.js';
@@ -14,7 +14,7 @@ export type QuestionEvent =
   | { readonly kind: 'missing' | 'failure'; readonly gap: Gap }
   | { readonly kind: 'end' };
 
-const [catalogue = '', id = '', size, scratch = '', otherBuild, only = ''] = process.argv.slice(2);
+const [catalogue = '', id = '', size, scratch = '', otherBuild, ...only] = process.argv.slice(2);
 // Set here rather than by the harness, or the TypeScript loader would start with an empty cache.
 process.env.TMPDIR = scratch;
 const controller = new AbortController();

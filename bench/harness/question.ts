@@ -15,8 +15,8 @@ export interface Context {
   readonly scratch: string;
   /** With `--builds`, the URL of the main module of the build that takes turns with this one. */
   readonly otherBuild: string | undefined;
-  /** With `--only`, the text that the name of a turn must contain. Otherwise it is empty. */
-  readonly only: string;
+  /** The text of each `--only`. Unless there is none, the name of a turn must contain one of them. */
+  readonly only: readonly string[];
   /** Aborts on Ctrl-C or a timeout, shortly before the harness kills the processes. */
   readonly signal: AbortSignal;
   /**

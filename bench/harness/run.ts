@@ -20,7 +20,7 @@ export interface RunOptions {
   readonly catalogue: URL;
   readonly size: Size;
   readonly otherBuild?: string | undefined;
-  readonly only?: string | undefined;
+  readonly only?: readonly string[] | undefined;
   /** The timeout after which the question is considered hung. */
   readonly limitSeconds: number;
   readonly signal: AbortSignal;
@@ -138,7 +138,7 @@ export async function runQuestion(question: Question, options: RunOptions): Prom
       options.size,
       scratch,
       options.otherBuild ?? '',
-      options.only ?? '',
+      ...(options.only ?? []),
     ],
     detached: true,
   });

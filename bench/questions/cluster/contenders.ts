@@ -49,15 +49,23 @@ export interface Turn {
 const nameOfTurn = ({ contender, label }: Turn): string =>
   label === undefined ? nameOf(contender) : `${nameOf(contender)}, ${label}`;
 
+/** Returns the turns that `--only` selects, and reports an empty selection as missing. */
+function selectTurns(context: Context, turns: readonly Turn[]): readonly Turn[] {
+  const { only } = context;
+  if (only.length === 0 || turns.length === 0) return turns;
+  const selected = turns.filter((turn) => only.some((text) => nameOfTurn(turn).includes(text)));
+  const flags = only.map((text) => `--only "${text}"`).join(' ');
+  if (selected.length === 0) context.missing(flags, `matches none of: ${turns.map(nameOfTurn).join('; ')}`);
+  return selected;
+}
+
 /**
  * Runs the turns sequentially, so that systems don't compete for CPU. With several `rounds`, the systems are
  * interleaved so that a temporary slowdown of the machine affects them all. Two builds get at least two rounds.
  */
 export async function takeTurns(context: Context, turns: readonly Turn[], rounds = 1): Promise<void> {
   const length = Math.max(rounds, context.otherBuild === undefined ? 1 : 2);
-  const selected = turns.filter((turn) => nameOfTurn(turn).includes(context.only));
-  if (selected.length === 0 && turns.length > 0)
-    context.missing(`--only "${context.only}"`, `matches none of: ${turns.map(nameOfTurn).join('; ')}`);
+  const selected = selectTurns(context, turns);
   const repeated = selected.filter(({ runsOnce }) => !runsOnce);
   const all = Array.from({ length }, (_, round) => (round === 0 ? selected : repeated)).flat();
   for (const [at, turn] of all.entries()) {

@@ -193,7 +193,8 @@ test.runIf(IS_LONG)('--builds runs the code of the other checkout, and only in i
     join(checkout, 'dist/index.js'),
     "require('piscina'); exports.open = () => { throw new Error('a broken build'); };",
   );
-  const run = start(SUITE, '--tiny', 'ioredis-web', '--builds', checkout, '--only', '4 processes');
+  const only = ['--only', '4 processes', '--only', 'no such turn'];
+  const run = start(SUITE, '--tiny', 'ioredis-web', '--builds', checkout, ...only);
   expect(await run.code).toBe(1);
   const [answer] = run.result().answers;
   expect(answer?.failures).toEqual([
