@@ -28,6 +28,12 @@ export const COMMIT_PAGE_DEFECTS = {
     install: switchOn('publishAfterApply'),
     ...SINGLE,
   },
+  'page-misses-script-writes': {
+    text: 'F10: a script does not mark the keys that it writes outside its KEYS',
+    symptom: STALE_READ,
+    install: switchOn('scriptsMarkNothing'),
+    ...SINGLE,
+  },
   'page-never-lapses': {
     text: 'F9: the page of a killed voter serves reads forever',
     symptom: STALE_READ,

@@ -13,6 +13,7 @@ const SWITCHES = [
   'baseKeepsConflict',
   'publishAfterApply',
   'laneClosesSilently',
+  'scriptsMarkNothing',
 ] as const;
 
 type BreakableAddon = typeof native & { logsBreak(rule: number | undefined): void };

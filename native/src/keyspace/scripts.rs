@@ -1,6 +1,6 @@
 //! The state of a keyspace that belongs to scripts.
 
-use super::{Db, EntryView, Keyspace, LockedSegments, Scope, Statistics, table::spin_lock};
+use super::{Db, EntryView, Keyspace, LockedSegments, PageView, Scope, Statistics, table::spin_lock};
 use crate::activity::Activity;
 use crate::clock::boottime_ns;
 use crate::script::{Catalog, Engine, PendingScripts, Script};
@@ -8,7 +8,7 @@ use crate::value::Value;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// Number of locked segments for which a script reserves room.
 const USUAL_SEGMENTS: usize = 32;
@@ -28,6 +28,9 @@ pub struct Scripts {
     is_full: AtomicBool,
     /// Whether this process has sent the requests that the log applies at present.
     is_own: AtomicBool,
+    /// On a voter, the commit page and the index of the current log entry. The reference is weak, so that it does not
+    /// keep a closed page mapped.
+    page: Mutex<(Weak<PageView>, u64)>,
     /// See [`Db::data_id`].
     data_id: OnceLock<u64>,
     /// The phase of the running script, for `SCRIPT KILL`.
@@ -50,6 +53,11 @@ impl Scripts {
     /// Records whether this process has sent the next requests of the log.
     pub fn set_own(&self, is_own: bool) {
         self.is_own.store(is_own, Ordering::Relaxed);
+    }
+
+    /// Records where [`Db::mark_script_write`] marks the writes of the next log entry, which has `index`.
+    pub fn set_page(&self, page: &Arc<PageView>, index: u64) {
+        *self.page.lock() = (Arc::downgrade(page), index);
     }
 
     /// Records the start or the end of a script.
@@ -134,6 +142,22 @@ impl<'k> Db<'k> {
     /// The scripts of the keyspace.
     pub fn scripts(&self) -> &'k Scripts {
         &self.keyspace.scripts
+    }
+
+    /// On a voter with a commit page, stops the standbys from reading the keys that a script is about to write (rule
+    /// F10). A page that was opened after the entry had started needs no marks, because it begins with all keys dirty.
+    pub fn mark_script_write(&self, scope: Scope<'_>) {
+        let (page, index) = &*self.scripts().page.lock();
+        let page = page.upgrade();
+        let Some(dirty_keys) = page.as_deref().and_then(PageView::dirty_keys) else {
+            return;
+        };
+        match scope {
+            Scope::Keys(keys) => keys
+                .iter()
+                .for_each(|key| dirty_keys.mark_key(self.keyspace, *index, key)),
+            Scope::All | Scope::OneByOne => dirty_keys.mark_all(*index),
+        }
     }
 
     /// Returns the bytes of a string and the elements of a collection, without an update of the access time.

@@ -17,6 +17,8 @@ pub(crate) enum Break {
     PublishAfterApply,
     /// Nothing is resent when a lane closes (violates rule G13).
     LaneClosesSilently,
+    /// A script writes keys outside its `KEYS` without marking them in the commit page (violates rule F10).
+    ScriptsMarkNothing,
 }
 
 #[cfg(feature = "breaks")]

@@ -2,11 +2,30 @@
 
 use super::request::Request;
 use super::{Control, EntryPayload};
-use crate::command::{Args, Reach, resolve, split_database};
+use crate::command::{Args, Reach, Spec, resolve, split_database};
 use crate::keyspace::{DirtyKeys, Keyspace, WallOffset};
 
 /// Marks the keys of the entry at `index`. The state machine may apply an earlier entry on another thread meanwhile.
 pub fn mark_entry(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, payload: &[u8]) {
+    mark_requests(keyspace, dirty_keys, index, payload, |spec, argv, version| {
+        spec.reach(keyspace, argv, version)
+    });
+}
+
+/// Like [`mark_entry`], but marks only the `KEYS` of a script. The script must mark any other key before it writes it.
+pub fn mark_named_keys(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, payload: &[u8]) {
+    mark_requests(keyspace, dirty_keys, index, payload, |spec, argv, _| {
+        spec.named_reach(argv)
+    });
+}
+
+fn mark_requests(
+    keyspace: &Keyspace,
+    dirty_keys: &DirtyKeys,
+    index: u64,
+    payload: &[u8],
+    reach_of: impl for<'a> Fn(&Spec, Args<'a>, u16) -> Reach<'a>,
+) {
     // Applying this entry will fault the store. Until then, its effect on the other peers is unknown.
     let Ok(payload) = EntryPayload::parse(payload) else {
         return dirty_keys.mark_all(index);
@@ -27,7 +46,7 @@ pub fn mark_entry(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, paylo
         let Some(spec) = resolve(argv, payload.version).ok().filter(|spec| spec.write) else {
             return;
         };
-        match spec.reach(keyspace, argv, payload.version) {
+        match reach_of(spec, argv, payload.version) {
             Reach::Keys(keys) => mark_keys(&keys),
             Reach::Prefixes(prefixes) => prefixes
                 .iter()

@@ -97,6 +97,29 @@ describe.runIf(has('Linux'))('a commit page', () => {
     }
   });
 
+  test.each([
+    ['a key', "redis.call('SET', 'k', 'new')", 'new', true],
+    ['a destination', "redis.call('SET', 'x', 'new') redis.call('RENAME', 'x', 'k')", 'new', true],
+    ['all keys', "redis.call('FLUSHALL')", null, false],
+  ])('marks only what a script writes without declaring it: %s', async (_, script, value, sparesOthers) => {
+    await using workers = new Workers(LONG_LEASES);
+    const [active, standby] = [await workers.start(), await workers.start()];
+    await untilReadsPage(standby);
+    // The first entry in a page marks all keys, so the script must not be the first.
+    await active.ask('call', 'SET', 'k', 'old');
+    expect(await standby.ask('call', 'GET', 'k')).toBe('old');
+    const pageReads = async () => (await readCounts(standby))[0]?.commitPage ?? 0;
+    const before = await pageReads();
+    standby.signal('SIGSTOP');
+    // The standby takes a while to repeat the loop, and has the old value until then.
+    await active.ask('call', 'EVAL', `for i = 1, 2e7 do end ${script}`, 0);
+    // Two other keys, because one may share its slot of the dirty keys with k.
+    const reads = [...KEYS, 'k'].map((key) => standby.ask('call', 'GET', key));
+    standby.signal('SIGCONT');
+    expect(await Promise.all(reads)).toEqual([null, null, value]);
+    if (sparesOthers) expect(await pageReads()).toBeGreaterThan(before);
+  });
+
   test('lapses while its voter is paused, and the standbys attach to the page of each successor', async () => {
     await using workers = new Workers({ shards: 2 });
     const active = await workers.start();

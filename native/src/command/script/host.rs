@@ -248,14 +248,19 @@ impl<'d> Commands<'d, '_> {
         if spec.write {
             self.begin_write(spec, argv)?;
         }
-        if spec.needs_all(argv) {
+        let needs_all = spec.needs_all(argv);
+        if needs_all {
             self.db.lock_more(Scope::All);
         }
         let keys = spec.keys_of(argv);
+        if spec.write {
+            let scope = if needs_all { Scope::All } else { Scope::Keys(&keys) };
+            self.db.mark_script_write(scope);
+        }
         debug_assert!(
             !spec.write
                 || !prediction::writes_only_keys(self.call.script, self.db.version)
-                || (!spec.needs_all(argv) && keys.iter().all(|key| self.call.keys.contains(key))),
+                || (!needs_all && keys.iter().all(|key| self.call.keys.contains(key))),
             "the outline of the script has missed a write"
         );
         self.db.lock_more(Scope::Keys(&keys));

@@ -21,10 +21,18 @@ pub enum Reach<'a> {
 }
 
 impl Spec {
+    /// Returns the keys that a write can change, except for those that a script does not have in `KEYS`.
+    pub fn named_reach<'a>(&self, argv: Args<'a>) -> Reach<'a> {
+        match self.needs_all(argv) {
+            true => Reach::All,
+            false => Reach::Keys(self.keys_of(argv)),
+        }
+    }
+
     /// Returns the keys that a request of the log can change, whichever entries precede it (rule F3).
     pub fn reach<'a>(&self, keyspace: &Keyspace, argv: Args<'a>, version: u16) -> Reach<'a> {
         if self.locks != Locks::OnDemand {
-            return self.all_keys(argv).map_or(Reach::All, Reach::Keys);
+            return self.named_reach(argv);
         }
         if known_script(keyspace, self, argv).is_some_and(|script| writes_only_keys(&script, version)) {
             return Reach::Keys(self.keys_of(argv));
