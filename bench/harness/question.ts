@@ -15,7 +15,7 @@ export interface Context {
   readonly scratch: string;
   /** With `--builds`, the URL of the main module of the build that takes turns with this one. */
   readonly otherBuild: string | undefined;
-  /** The text of each `--only`. Unless there is none, the name of a turn must contain one of them. */
+  /** The text of each `--only`. A turn runs if its name contains any of them, or if the list is empty. */
   readonly only: readonly string[];
   /** Aborts on Ctrl-C or a timeout, shortly before the harness kills the processes. */
   readonly signal: AbortSignal;

@@ -4,10 +4,10 @@
 //! entry only later, when it hears of the commit. In between, a caller on another peer may have seen the write. So a
 //! leaseholder marks the keys of an entry before it acknowledges it, and reads no dirty key until the entry is applied.
 //!
-//! A sole voter's standbys share one table instead, which the voter marks before it applies an entry (rule F10).
+//! A sole voter's standbys share one table instead, in which the voter marks each key before it changes it (rule F10).
 //!
-//! The thread of the shard writes the dirty keys, and any thread reads them. Each is stored as a log index, which needs no removal,
-//! because it has no effect once that index is applied.
+//! The thread that advances the log, or runs its script, writes the dirty keys. Any thread reads them. Each is stored as a
+//! log index, which needs no removal, because it has no effect once that index is applied.
 
 use super::{Keyspace, WallOffset};
 use crate::sync::Ordering::{Acquire, Relaxed, Release};

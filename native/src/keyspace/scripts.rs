@@ -55,7 +55,7 @@ impl Scripts {
         self.is_own.store(is_own, Ordering::Relaxed);
     }
 
-    /// Records where [`Db::mark_script_write`] marks the writes of the next log entry, which has `index`.
+    /// Records where [`Db::mark_in_page`] marks the writes of the next log entry, which has `index`.
     pub fn set_page(&self, page: &Arc<PageView>, index: u64) {
         *self.page.lock() = (Arc::downgrade(page), index);
     }
@@ -144,9 +144,10 @@ impl<'k> Db<'k> {
         &self.keyspace.scripts
     }
 
-    /// On a voter with a commit page, stops the standbys from reading the keys that a script is about to write (rule
-    /// F10). A page that was opened after the entry had started needs no marks, because it begins with all keys dirty.
-    pub fn mark_script_write(&self, scope: Scope<'_>) {
+    /// On a voter with a commit page, stops the standbys from reading `scope` until they have applied the script's
+    /// entry. A page that was opened after the entry had started needs no marks: it begins with all keys dirty up to the
+    /// commit index, which includes this entry.
+    pub fn mark_in_page(&self, scope: Scope<'_>) {
         let (page, index) = &*self.scripts().page.lock();
         let page = page.upgrade();
         let Some(dirty_keys) = page.as_deref().and_then(PageView::dirty_keys) else {

@@ -3,7 +3,7 @@
 use super::breaks::Break;
 use super::{Index, Machine, ShardLog};
 use crate::keyspace::PageView;
-use crate::state_machine::{mark_named_keys, resolve_intents};
+use crate::state_machine::{mark_entry_for_page, resolve_intents};
 use std::sync::Arc;
 
 impl<M: Machine> ShardLog<M> {
@@ -24,7 +24,7 @@ impl<M: Machine> ShardLog<M> {
     /// On the voter, marks the keys of a committed entry in the page. Must be called before the entry is applied.
     /// Otherwise a leased read could return its write, and a later read on a standby the previous value.
     ///
-    /// A script marks its other keys as it runs. Those of BullMQ compute their key names, so a prediction would cover all
+    /// A script marks its other keys as it runs. BullMQ's scripts compute their key names, so a prediction would cover all
     /// keys, and every read on a standby would wait for the queue's backlog of entries.
     pub(super) fn publish_commit(&self, index: Index, payload: Option<&Arc<[u8]>>) {
         if let Some(payload) = payload
@@ -32,7 +32,7 @@ impl<M: Machine> ShardLog<M> {
             && let Some(page) = shard.machine.page()
             && let Some(dirty_keys) = page.dirty_keys()
         {
-            mark_named_keys(&shard.keyspace, dirty_keys, index, payload);
+            mark_entry_for_page(&shard.keyspace, dirty_keys, index, payload);
             // A `Break` is an injected bug, which only the simulator enables.
             if !Break::ScriptsMarkNothing.is_on() {
                 shard.keyspace.scripts().set_page(&page, index);

@@ -2,30 +2,29 @@
 
 use super::request::Request;
 use super::{Control, EntryPayload};
-use crate::command::{Args, Reach, Spec, resolve, split_database};
+use crate::command::{Args, Reach, resolve, split_database};
 use crate::keyspace::{DirtyKeys, Keyspace, WallOffset};
+
+/// Which keys are marked for a script before it runs.
+#[derive(Clone, Copy)]
+enum ScriptMarks {
+    /// All keys that it may write.
+    Predicted,
+    /// Only its `KEYS`.
+    Declared,
+}
 
 /// Marks the keys of the entry at `index`. The state machine may apply an earlier entry on another thread meanwhile.
 pub fn mark_entry(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, payload: &[u8]) {
-    mark_requests(keyspace, dirty_keys, index, payload, |spec, argv, version| {
-        spec.reach(keyspace, argv, version)
-    });
+    mark(keyspace, dirty_keys, index, payload, ScriptMarks::Predicted);
 }
 
-/// Like [`mark_entry`], but marks only the `KEYS` of a script. The script must mark any other key before it writes it.
-pub fn mark_named_keys(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, payload: &[u8]) {
-    mark_requests(keyspace, dirty_keys, index, payload, |spec, argv, _| {
-        spec.named_reach(argv)
-    });
+/// Like [`mark_entry`], but marks only the `KEYS` of a script, which must mark any other key before it writes it.
+pub fn mark_entry_for_page(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, payload: &[u8]) {
+    mark(keyspace, dirty_keys, index, payload, ScriptMarks::Declared);
 }
 
-fn mark_requests(
-    keyspace: &Keyspace,
-    dirty_keys: &DirtyKeys,
-    index: u64,
-    payload: &[u8],
-    reach_of: impl for<'a> Fn(&Spec, Args<'a>, u16) -> Reach<'a>,
-) {
+fn mark(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, payload: &[u8], scripts: ScriptMarks) {
     // Applying this entry will fault the store. Until then, its effect on the other peers is unknown.
     let Ok(payload) = EntryPayload::parse(payload) else {
         return dirty_keys.mark_all(index);
@@ -40,13 +39,17 @@ fn mark_requests(
         keys.iter()
             .for_each(|key| dirty_keys.mark_key(keyspace, index, key))
     };
-    let mark_command = |request: Args<'_>| {
+    let mark_command = |request: Args<'_>, scripts: ScriptMarks| {
         let (_, argv) = split_database(request);
         // A request that the version of the entry does not know as a write changes nothing (rule V3).
         let Some(spec) = resolve(argv, payload.version).ok().filter(|spec| spec.write) else {
             return;
         };
-        match reach_of(spec, argv, payload.version) {
+        let reach = match scripts {
+            ScriptMarks::Predicted => spec.reach(keyspace, argv, payload.version),
+            ScriptMarks::Declared => spec.named_reach(argv),
+        };
+        match reach {
             Reach::Keys(keys) => mark_keys(&keys),
             Reach::Prefixes(prefixes) => prefixes
                 .iter()
@@ -57,8 +60,11 @@ fn mark_requests(
     for batch in &payload.batches {
         for request in &batch.requests {
             match request {
-                Request::Command(argv) => mark_command(argv),
-                Request::Transaction(requests) => requests.iter().for_each(|argv| mark_command(argv)),
+                Request::Command(argv) => mark_command(argv, scripts),
+                // A command ahead of a script can send a message, whose receiver must not miss the script's writes.
+                Request::Transaction(requests) => requests
+                    .iter()
+                    .for_each(|argv| mark_command(argv, ScriptMarks::Predicted)),
                 // The last part executes the whole request, and its keys are in an earlier entry.
                 Request::Part(part) if part.is_last() => dirty_keys.mark_all(index),
                 Request::Part(_) => {}

@@ -21,7 +21,7 @@ mod work;
 
 pub use background::{Background, STACK_BYTES};
 pub use control::{Control, EVICT, EVICT_EXPIRING};
-pub use dirty_keys::{mark_entry, mark_named_keys};
+pub use dirty_keys::{mark_entry, mark_entry_for_page};
 pub(crate) use entry_payload::Cursor;
 pub use entry_payload::{
     BatchHeader, Clocks, EntryPayload, MalformedPayload, PayloadHeader, PayloadWriter, SessionBatch,

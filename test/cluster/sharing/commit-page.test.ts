@@ -19,6 +19,8 @@ const LONG_LEASES = { timers: { leaseMs: 600_000, electionTimeoutMs: 1_200_000 }
 /** On a busy machine, a standby can be late, and is then without a read lease for up to 32 s (rule F7). */
 const PATIENT = { timeout: 60_000, interval: 20 } as const;
 const INTENT_MS = 100;
+/** Lua code that runs for about a tenth of a second. */
+const SLOW_LOOP = 'for i = 1, 2e7 do end';
 
 const shardsOf = async (worker: PeerProcess) => (await worker.ask<StoreStatus>('status')).shards;
 const readCounts = (worker: PeerProcess) => worker.ask<Required<ReadCounts>[]>('readCounts');
@@ -112,12 +114,40 @@ describe.runIf(has('Linux'))('a commit page', () => {
     const before = await pageReads();
     standby.signal('SIGSTOP');
     // The standby takes a while to repeat the loop, and has the old value until then.
-    await active.ask('call', 'EVAL', `for i = 1, 2e7 do end ${script}`, 0);
+    await active.ask('call', 'EVAL', `${SLOW_LOOP} ${script}`, 0);
     // Two other keys, because one may share its slot of the dirty keys with k.
     const reads = [...KEYS, 'k'].map((key) => standby.ask('call', 'GET', key));
     standby.signal('SIGCONT');
     expect(await Promise.all(reads)).toEqual([null, null, value]);
     if (sparesOthers) expect(await pageReads()).toBeGreaterThan(before);
+  });
+
+  const LATE_WRITE = `${SLOW_LOOP} redis.call('SET', 'k', 'new')`;
+  const EVENTS = '__keyspace@0__:x';
+  test.each([
+    ['its message', [['EVAL', `redis.call('PUBLISH', '${EVENTS}', '') ${LATE_WRITE}`, '0']], {}],
+    [
+      'its notification',
+      [['EVAL', `redis.call('SET', 'x', 1) ${LATE_WRITE}`, '0']],
+      { notifyKeyspaceEvents: 'K$' },
+    ],
+    [
+      "its transaction's message",
+      [['MULTI'], ['PUBLISH', EVENTS, ''], ['EVAL', LATE_WRITE, '0'], ['EXEC']],
+      {},
+    ],
+  ])('shows all writes of a script to the receiver of %s', async (_, requests, options) => {
+    await using workers = new Workers({ ...LONG_LEASES, ...options });
+    const [active, standby] = [await workers.start(), await workers.start()];
+    await untilReadsPage(standby);
+    await active.ask('call', 'SET', 'k', 'old');
+    expect(await standby.ask('call', 'GET', 'k')).toBe('old');
+    await active.ask('openFeed', 'events', 'subscribe', EVENTS);
+    await active.ask('throughIoredis', 'PING');
+    for (const argv of requests) await active.ask('beginThroughIoredis', 'script', ...argv);
+    await active.ask('nextOfFeed', 'events');
+    expect(await standby.ask('call', 'GET', 'k')).toBe('new');
+    await active.ask('outcome', 'script');
   });
 
   test('lapses while its voter is paused, and the standbys attach to the page of each successor', async () => {

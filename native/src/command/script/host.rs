@@ -87,6 +87,7 @@ pub fn run(
         call,
         caller,
         observed: OnceCell::new(),
+        writes_only_keys: OnceCell::new(),
         is_accepted: false,
         has_given_up: false,
         may_write,
@@ -161,6 +162,8 @@ struct Commands<'d, 'k> {
     first_database: Database,
     /// Decoded when a command first needs it.
     observed: OnceCell<Observed<'d>>,
+    /// Caches [`prediction::writes_only_keys`].
+    writes_only_keys: OnceCell<bool>,
     /// Whether the present command has passed all checks. Only such commands appear in `MONITOR` and statistics.
     is_accepted: bool,
     /// Whether a command has given up (see [`nonblocking`]), so that the result of the script must be discarded.
@@ -248,22 +251,18 @@ impl<'d> Commands<'d, '_> {
         if spec.write {
             self.begin_write(spec, argv)?;
         }
-        let needs_all = spec.needs_all(argv);
-        if needs_all {
+        if spec.needs_all(argv) {
             self.db.lock_more(Scope::All);
         }
         let keys = spec.keys_of(argv);
-        if spec.write {
-            let scope = if needs_all { Scope::All } else { Scope::Keys(&keys) };
-            self.db.mark_script_write(scope);
-        }
         debug_assert!(
             !spec.write
                 || !prediction::writes_only_keys(self.call.script, self.db.version)
-                || (!needs_all && keys.iter().all(|key| self.call.keys.contains(key))),
+                || (!spec.needs_all(argv) && keys.iter().all(|key| self.call.keys.contains(key))),
             "the outline of the script has missed a write"
         );
         self.db.lock_more(Scope::Keys(&keys));
+        self.mark_dirty(spec, argv, &keys);
         self.is_accepted = true;
         if let Some(client) = self.caller.client.filter(|_| !spec.write) {
             client.track(self.db, &spec.tracked_keys(argv));
@@ -286,6 +285,26 @@ impl<'d> Commands<'d, '_> {
             }
             _ => self.run(spec, argv, &keys, steps),
         }
+    }
+
+    /// Marks the keys of a command in the commit page before the command runs (rule F10).
+    ///
+    /// Messages leave while the script is still running. Their receiver may then ask a standby for a key that the script
+    /// has yet to write. So a command that can send one marks all keys, unless `KEYS` covers all writes.
+    fn mark_dirty(&self, spec: &Spec, argv: Args<'_>, keys: Args<'_>) {
+        let may_announce = self.may_write && (spec.has(PubSub) || self.db.announces_changes());
+        if may_announce && self.may_write_undeclared() {
+            self.db.mark_in_page(Scope::All);
+        } else if spec.write {
+            let needs_all = spec.needs_all(argv);
+            self.db
+                .mark_in_page(if needs_all { Scope::All } else { Scope::Keys(keys) });
+        }
+    }
+
+    fn may_write_undeclared(&self) -> bool {
+        let writes_only_keys = || prediction::writes_only_keys(self.call.script, self.db.version);
+        !*self.writes_only_keys.get_or_init(writes_only_keys)
     }
 
     fn run(&mut self, spec: &Spec, argv: Args<'_>, keys: Args<'_>, steps: &mut usize) -> CommandResult {

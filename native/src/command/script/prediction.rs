@@ -21,7 +21,7 @@ pub enum Reach<'a> {
 }
 
 impl Spec {
-    /// Returns the keys that a write can change, except for those that a script does not have in `KEYS`.
+    /// Returns the keys that a write names. For a script, these are its `KEYS`, and it may write others.
     pub fn named_reach<'a>(&self, argv: Args<'a>) -> Reach<'a> {
         match self.needs_all(argv) {
             true => Reach::All,

@@ -274,6 +274,11 @@ impl<'k> Db<'k> {
         &self.keyspace.listeners.broker
     }
 
+    /// Whether a command can cause a keyspace notification, or an invalidation in a client-side cache.
+    pub fn announces_changes(&self) -> bool {
+        self.keyspace.listeners.classes() != Classes::default() || self.broker().is_tracking()
+    }
+
     /// Publishes a message. Returns the number of receivers on all peers.
     pub fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
         self.keyspace.listeners.publish(topic, channel, message)
