@@ -67,12 +67,17 @@ export class Script<F extends Functions> {
   readonly process: ChildProcess;
   readonly #calls = new Map<number, (reply: Reply) => void>();
   #nextId = 0;
+  /** How the process has ended. A later call would otherwise report only that the channel is closed. */
+  #ending: string | undefined;
 
   constructor(script: URL, options: ScriptOptions = {}) {
     this.process = forkScript(script, options);
     this.process.on('message', (reply: Reply) => this.#settle(reply));
     this.process.on('error', (error) => this.#failAll(error.message));
-    this.process.on('exit', (code, signal) => this.#failAll(`the process ended with ${signal ?? code}`));
+    this.process.on('exit', (code, signal) => {
+      this.#ending = `the process ended with ${signal ?? code}`;
+      this.#failAll(this.#ending);
+    });
   }
 
   /** Calls a function in the process. Rejects if the function throws or the process ends. */
@@ -87,7 +92,7 @@ export class Script<F extends Functions> {
         else reject(this.errorOf(name, error));
       });
       this.process.send({ id, method: name, args }, (error) => {
-        if (error) this.#settle({ id, error: { code: 'EXIT', message: error.message } });
+        if (error) this.#settle({ id, error: { code: 'EXIT', message: this.#ending ?? error.message } });
       });
     });
   }
