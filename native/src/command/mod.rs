@@ -42,7 +42,6 @@ pub use execute::{
 };
 pub use families::rdb::{reload, restore_loaded};
 pub use inline::{is_inline, is_inline_script};
-pub use script::prediction::Reach;
 pub use script::{kill_script, observe, wrap_for_client};
 pub use transaction::{
     TRANSACTION_OUT_OF_MEMORY, execute_transaction, execute_transaction_by, execute_transaction_now,

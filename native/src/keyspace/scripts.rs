@@ -44,6 +44,16 @@ pub struct Scripts {
     stops: Mutex<Vec<String>>,
 }
 
+/// Where a script marks the keys that it writes (rule F10).
+pub struct ScriptPage<'k> {
+    /// Hashes the keys.
+    pub keyspace: &'k Keyspace,
+    /// The commit page that this process has opened.
+    pub page: Arc<PageView>,
+    /// The index of the script's log entry.
+    pub index: u64,
+}
+
 impl Scripts {
     /// Records whether the memory limit was reached when the leader wrote the next log entry.
     pub fn set_full(&self, is_full: bool) {
@@ -55,7 +65,7 @@ impl Scripts {
         self.is_own.store(is_own, Ordering::Relaxed);
     }
 
-    /// Records where [`Db::mark_in_page`] marks the writes of the next log entry, which has `index`.
+    /// Called by a voter before it applies the entry at `index`. See [`Db::script_page`].
     pub fn set_page(&self, page: &Arc<PageView>, index: u64) {
         *self.page.lock() = (Arc::downgrade(page), index);
     }
@@ -144,21 +154,15 @@ impl<'k> Db<'k> {
         &self.keyspace.scripts
     }
 
-    /// On a voter with a commit page, stops the standbys from reading `scope` until they have applied the script's
-    /// entry. A page that was opened after the entry had started needs no marks: it begins with all keys dirty up to the
-    /// commit index, which includes this entry.
-    pub fn mark_in_page(&self, scope: Scope<'_>) {
+    /// Returns `None` unless this process is a voter with a commit page. A page that was opened after the entry had
+    /// started needs no marks: it begins with all keys dirty up to the commit index, which includes this entry.
+    pub fn script_page(&self) -> Option<ScriptPage<'k>> {
         let (page, index) = &*self.scripts().page.lock();
-        let page = page.upgrade();
-        let Some(dirty_keys) = page.as_deref().and_then(PageView::dirty_keys) else {
-            return;
-        };
-        match scope {
-            Scope::Keys(keys) => keys
-                .iter()
-                .for_each(|key| dirty_keys.mark_key(self.keyspace, *index, key)),
-            Scope::All | Scope::OneByOne => dirty_keys.mark_all(*index),
-        }
+        Some(ScriptPage {
+            keyspace: self.keyspace,
+            page: page.upgrade()?,
+            index: *index,
+        })
     }
 
     /// Returns the bytes of a string and the elements of a collection, without an update of the access time.

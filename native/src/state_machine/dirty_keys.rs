@@ -2,7 +2,7 @@
 
 use super::request::Request;
 use super::{Control, EntryPayload};
-use crate::command::{Args, Reach, resolve, split_database};
+use crate::command::{Args, resolve, split_database};
 use crate::keyspace::{DirtyKeys, Keyspace, WallOffset};
 
 /// Which keys are marked for a script before it runs.
@@ -19,7 +19,8 @@ pub fn mark_entry(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, paylo
     mark(keyspace, dirty_keys, index, payload, ScriptMarks::Predicted);
 }
 
-/// Like [`mark_entry`], but marks only the `KEYS` of a script, which must mark any other key before it writes it.
+/// Like [`mark_entry`], but marks only the `KEYS` of a script outside a transaction. That script must mark any other
+/// key before it writes it.
 pub fn mark_entry_for_page(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, payload: &[u8]) {
     mark(keyspace, dirty_keys, index, payload, ScriptMarks::Declared);
 }
@@ -49,13 +50,7 @@ fn mark(keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64, payload: &[u8],
             ScriptMarks::Predicted => spec.reach(keyspace, argv, payload.version),
             ScriptMarks::Declared => spec.named_reach(argv),
         };
-        match reach {
-            Reach::Keys(keys) => mark_keys(&keys),
-            Reach::Prefixes(prefixes) => prefixes
-                .iter()
-                .for_each(|prefix| dirty_keys.mark_prefix(keyspace, index, prefix)),
-            Reach::All => dirty_keys.mark_all(index),
-        }
+        reach.mark(keyspace, dirty_keys, index);
     };
     for batch in &payload.batches {
         for request in &batch.requests {

@@ -123,26 +123,26 @@ describe.runIf(has('Linux'))('a commit page', () => {
   });
 
   const LATE_WRITE = `${SLOW_LOOP} redis.call('SET', 'k', 'new')`;
-  const EVENTS = '__keyspace@0__:x';
+  const TWO_WRITES = [['EVAL', `redis.call('SET', 'x', 1) ${LATE_WRITE}`, '0']];
+  const CHANNEL = '__keyspace@0__:x';
+  const SUBSCRIBE = ['subscribe', CHANNEL];
   test.each([
-    ['its message', [['EVAL', `redis.call('PUBLISH', '${EVENTS}', '') ${LATE_WRITE}`, '0']], {}],
-    [
-      'its notification',
-      [['EVAL', `redis.call('SET', 'x', 1) ${LATE_WRITE}`, '0']],
-      { notifyKeyspaceEvents: 'K$' },
-    ],
+    ['its message', SUBSCRIBE, [['EVAL', `redis.call('PUBLISH', '${CHANNEL}', '') ${LATE_WRITE}`, '0']], {}],
+    ['its notification', SUBSCRIBE, TWO_WRITES, { notifyKeyspaceEvents: 'K$' }],
+    ['its change', ['changes'], TWO_WRITES, {}],
     [
       "its transaction's message",
-      [['MULTI'], ['PUBLISH', EVENTS, ''], ['EVAL', LATE_WRITE, '0'], ['EXEC']],
+      SUBSCRIBE,
+      [['MULTI'], ['PUBLISH', CHANNEL, ''], ['EVAL', LATE_WRITE, '0'], ['EXEC']],
       {},
     ],
-  ])('shows all writes of a script to the receiver of %s', async (_, requests, options) => {
+  ])('shows all writes of a script to the receiver of %s', async (_, feed, requests, options) => {
     await using workers = new Workers({ ...LONG_LEASES, ...options });
     const [active, standby] = [await workers.start(), await workers.start()];
     await untilReadsPage(standby);
     await active.ask('call', 'SET', 'k', 'old');
     expect(await standby.ask('call', 'GET', 'k')).toBe('old');
-    await active.ask('openFeed', 'events', 'subscribe', EVENTS);
+    await active.ask('openFeed', 'events', ...feed);
     await active.ask('throughIoredis', 'PING');
     for (const argv of requests) await active.ask('beginThroughIoredis', 'script', ...argv);
     await active.ask('nextOfFeed', 'events');

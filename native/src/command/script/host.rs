@@ -2,7 +2,8 @@
 
 use super::caller::Caller;
 use super::observed::Observed;
-use super::{cost, info, prediction, refusal};
+use super::prediction::{self, Reach};
+use super::{cost, info, refusal};
 use crate::clock::boottime_ns;
 use crate::command::args::{QUOTED_BYTES_MAX, is_option, quoted_start};
 use crate::command::permissions::{Denial, denial_of};
@@ -10,7 +11,7 @@ use crate::command::route::{Route, route};
 use crate::command::row::PubSub;
 use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
 use crate::keyspace::changes::broker::Topic;
-use crate::keyspace::{Database, Db, Scope};
+use crate::keyspace::{Database, Db, Scope, ScriptPage};
 use crate::nonblocking;
 use crate::reply::Reply;
 use crate::script::{Call, Flags, Host, Limits, NO_SYSTEM_MEMORY};
@@ -82,12 +83,12 @@ pub fn run(
         first_database: db.database(),
         limits: Limits::configured(db.limits().script_ms, db.limits().script_bytes),
         has_written: false,
+        page: may_write.then(|| db.script_page()).flatten(),
         db,
         shard,
         call,
         caller,
         observed: OnceCell::new(),
-        writes_only_keys: OnceCell::new(),
         is_accepted: false,
         has_given_up: false,
         may_write,
@@ -162,14 +163,14 @@ struct Commands<'d, 'k> {
     first_database: Database,
     /// Decoded when a command first needs it.
     observed: OnceCell<Observed<'d>>,
-    /// Caches [`prediction::writes_only_keys`].
-    writes_only_keys: OnceCell<bool>,
     /// Whether the present command has passed all checks. Only such commands appear in `MONITOR` and statistics.
     is_accepted: bool,
     /// Whether a command has given up (see [`nonblocking`]), so that the result of the script must be discarded.
     has_given_up: bool,
     may_write: bool,
     has_written: bool,
+    /// `None` if no further key has to be marked.
+    page: Option<ScriptPage<'k>>,
     /// The limits until the first write.
     limits: Limits,
     /// Whether commands that need memory are refused. After its first write, a script may finish.
@@ -262,7 +263,7 @@ impl<'d> Commands<'d, '_> {
             "the outline of the script has missed a write"
         );
         self.db.lock_more(Scope::Keys(&keys));
-        self.mark_dirty(spec, argv, &keys);
+        self.mark_dirty(spec, argv);
         self.is_accepted = true;
         if let Some(client) = self.caller.client.filter(|_| !spec.write) {
             client.track(self.db, &spec.tracked_keys(argv));
@@ -289,22 +290,31 @@ impl<'d> Commands<'d, '_> {
 
     /// Marks the keys of a command in the commit page before the command runs (rule F10).
     ///
-    /// Messages leave while the script is still running. Their receiver may then ask a standby for a key that the script
-    /// has yet to write. So a command that can send one marks all keys, unless `KEYS` covers all writes.
-    fn mark_dirty(&self, spec: &Spec, argv: Args<'_>, keys: Args<'_>) {
-        let may_announce = self.may_write && (spec.has(PubSub) || self.db.announces_changes());
-        if may_announce && self.may_write_undeclared() {
-            self.db.mark_in_page(Scope::All);
+    /// Messages, notifications, invalidations and change feed records leave while the script is still running. Their
+    /// receiver may then ask a standby for a key that the script has yet to write. So before a command that can cause any
+    /// of them, the script marks every key that it may write.
+    fn mark_dirty(&mut self, spec: &Spec, argv: Args<'_>) {
+        let Some(ScriptPage {
+            keyspace,
+            page,
+            index,
+        }) = &self.page
+        else {
+            return;
+        };
+        let mark = |reach: Reach<'_>| {
+            page.dirty_keys()
+                .inspect(|keys| reach.mark(keyspace, keys, *index))
+        };
+        if (spec.write && spec.has(PubSub)) || self.db.announces_changes() {
+            // The voter has marked `KEYS` before the entry.
+            if !prediction::writes_only_keys(self.call.script, self.db.version) {
+                mark(Reach::of_user(self.caller.permissions));
+            }
+            self.page = None;
         } else if spec.write {
-            let needs_all = spec.needs_all(argv);
-            self.db
-                .mark_in_page(if needs_all { Scope::All } else { Scope::Keys(keys) });
+            mark(spec.named_reach(argv));
         }
-    }
-
-    fn may_write_undeclared(&self) -> bool {
-        let writes_only_keys = || prediction::writes_only_keys(self.call.script, self.db.version);
-        !*self.writes_only_keys.get_or_init(writes_only_keys)
     }
 
     fn run(&mut self, spec: &Spec, argv: Args<'_>, keys: Args<'_>, steps: &mut usize) -> CommandResult {

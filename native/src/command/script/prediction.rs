@@ -5,7 +5,7 @@ use super::caller::WRAPPER_LENGTH;
 use crate::command::args::is_option;
 use crate::command::permissions::key_prefixes;
 use crate::command::{Args, KeyList, Keys, Locks, Spec, find};
-use crate::keyspace::Keyspace;
+use crate::keyspace::{DirtyKeys, Keyspace};
 use crate::script::{CallSite, OUTLINED_BYTES_MAX, Script, sha_of};
 use std::sync::Arc;
 
@@ -18,6 +18,28 @@ pub enum Reach<'a> {
     Prefixes(KeyList<'a>),
     /// Any key.
     All,
+}
+
+impl<'a> Reach<'a> {
+    /// Returns the keys that a script can write if only the `permissions` of its user limit it.
+    pub fn of_user(permissions: Option<&'a [u8]>) -> Reach<'a> {
+        permissions
+            .and_then(key_prefixes)
+            .map_or(Reach::All, Reach::Prefixes)
+    }
+
+    /// Records that the entry at `index` can change these keys.
+    pub fn mark(&self, keyspace: &Keyspace, dirty_keys: &DirtyKeys, index: u64) {
+        match self {
+            Reach::Keys(keys) => keys
+                .iter()
+                .for_each(|key| dirty_keys.mark_key(keyspace, index, key)),
+            Reach::Prefixes(prefixes) => prefixes
+                .iter()
+                .for_each(|prefix| dirty_keys.mark_prefix(keyspace, index, prefix)),
+            Reach::All => dirty_keys.mark_all(index),
+        }
+    }
 }
 
 impl Spec {
@@ -37,8 +59,7 @@ impl Spec {
         if known_script(keyspace, self, argv).is_some_and(|script| writes_only_keys(&script, version)) {
             return Reach::Keys(self.keys_of(argv));
         }
-        let prefixes = is_wrapper(self).then(|| key_prefixes(argv[1]));
-        prefixes.flatten().map_or(Reach::All, Reach::Prefixes)
+        Reach::of_user(is_wrapper(self).then(|| argv[1]))
     }
 }
 

@@ -139,13 +139,14 @@ impl Listeners {
         diverted.unwrap_or_else(|| self.broker.publish(topic, channel, message))
     }
 
+    /// See [`Db::announces_changes`].
+    fn announce_changes(&self) -> bool {
+        self.classes() != Classes::default() || self.broker.is_tracking() || self.history.has_readers()
+    }
+
     /// Whether a receiver waits for expired keys.
     pub(in crate::keyspace) fn await_expiry(&self) -> bool {
-        self.classes() != Classes::default()
-            || self.broker.is_tracking()
-            || self.history.has_readers()
-            || self.backlog.is_active()
-            || self.history.partial.awaits_expiry()
+        self.announce_changes() || self.backlog.is_active() || self.history.partial.awaits_expiry()
     }
 }
 
@@ -274,9 +275,9 @@ impl<'k> Db<'k> {
         &self.keyspace.listeners.broker
     }
 
-    /// Whether a command can cause a keyspace notification, or an invalidation in a client-side cache.
+    /// Whether a command can cause a keyspace notification, an invalidation or a change feed record.
     pub fn announces_changes(&self) -> bool {
-        self.keyspace.listeners.classes() != Classes::default() || self.broker().is_tracking()
+        self.keyspace.listeners.announce_changes()
     }
 
     /// Publishes a message. Returns the number of receivers on all peers.
