@@ -64,7 +64,7 @@ pub use memory::pacing::EvictionPlan;
 pub use memory::size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_within};
 pub use memory::usage::{NO_TOUCH, Usage};
 pub use scan::SCAN_CURSOR_BITS;
-pub use scripts::{ScriptPage, Scripts};
+pub use scripts::Scripts;
 pub use settings::{SettingTexts, check_settings};
 pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};

@@ -1,6 +1,6 @@
 //! The state of a keyspace that belongs to scripts.
 
-use super::{Db, EntryView, Keyspace, LockedSegments, PageView, Scope, Statistics, table::spin_lock};
+use super::{Db, EntryView, Keyspace, LockedSegments, Scope, Statistics, table::spin_lock};
 use crate::activity::Activity;
 use crate::clock::boottime_ns;
 use crate::script::{Catalog, Engine, PendingScripts, Script};
@@ -8,7 +8,7 @@ use crate::value::Value;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 
 /// Number of locked segments for which a script reserves room.
 const USUAL_SEGMENTS: usize = 32;
@@ -28,9 +28,6 @@ pub struct Scripts {
     is_full: AtomicBool,
     /// Whether this process has sent the requests that the log applies at present.
     is_own: AtomicBool,
-    /// On a voter, the commit page and the index of the current log entry. The reference is weak, so that it does not
-    /// keep a closed page mapped.
-    page: Mutex<(Weak<PageView>, u64)>,
     /// See [`Db::data_id`].
     data_id: OnceLock<u64>,
     /// The phase of the running script, for `SCRIPT KILL`.
@@ -44,16 +41,6 @@ pub struct Scripts {
     stops: Mutex<Vec<String>>,
 }
 
-/// Where a script marks the keys that it writes (rule F10).
-pub struct ScriptPage<'k> {
-    /// Hashes the keys.
-    pub keyspace: &'k Keyspace,
-    /// The commit page that this process has opened.
-    pub page: Arc<PageView>,
-    /// The index of the script's log entry.
-    pub index: u64,
-}
-
 impl Scripts {
     /// Records whether the memory limit was reached when the leader wrote the next log entry.
     pub fn set_full(&self, is_full: bool) {
@@ -63,11 +50,6 @@ impl Scripts {
     /// Records whether this process has sent the next requests of the log.
     pub fn set_own(&self, is_own: bool) {
         self.is_own.store(is_own, Ordering::Relaxed);
-    }
-
-    /// Called by a voter before it applies the entry at `index`. See [`Db::script_page`].
-    pub fn set_page(&self, page: &Arc<PageView>, index: u64) {
-        *self.page.lock() = (Arc::downgrade(page), index);
     }
 
     /// Records the start or the end of a script.
@@ -152,17 +134,6 @@ impl<'k> Db<'k> {
     /// The scripts of the keyspace.
     pub fn scripts(&self) -> &'k Scripts {
         &self.keyspace.scripts
-    }
-
-    /// Returns `None` unless this process is a voter with a commit page. A page that was opened after the entry had
-    /// started needs no marks: it begins with all keys dirty up to the commit index, which includes this entry.
-    pub fn script_page(&self) -> Option<ScriptPage<'k>> {
-        let (page, index) = &*self.scripts().page.lock();
-        Some(ScriptPage {
-            keyspace: self.keyspace,
-            page: page.upgrade()?,
-            index: *index,
-        })
     }
 
     /// Returns the bytes of a string and the elements of a collection, without an update of the access time.

@@ -35,7 +35,7 @@ impl<M: Machine> ShardLog<M> {
             mark_entry_for_page(&shard.keyspace, dirty_keys, index, payload);
             // A `Break` is an injected bug, which only the simulator enables.
             if !Break::ScriptsMarkNothing.is_on() {
-                shard.keyspace.scripts().set_page(&page, index);
+                shard.keyspace.listeners().script_page.begin_entry(&page, index);
             }
         }
     }

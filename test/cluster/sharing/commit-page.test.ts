@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import type { ReadCounts } from '../../../src/native/addon-read-lease.js';
@@ -145,6 +146,8 @@ describe.runIf(has('Linux'))('a commit page', () => {
     await active.ask('openFeed', 'events', ...feed);
     await active.ask('throughIoredis', 'PING');
     for (const argv of requests) await active.ask('beginThroughIoredis', 'script', ...argv);
+    // A change feed must also be safe if its first read comes while the script is running.
+    await pause(20);
     await active.ask('nextOfFeed', 'events');
     expect(await standby.ask('call', 'GET', 'k')).toBe('new');
     await active.ask('outcome', 'script');

@@ -11,7 +11,7 @@ use crate::command::route::{Route, route};
 use crate::command::row::PubSub;
 use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
 use crate::keyspace::changes::broker::Topic;
-use crate::keyspace::{Database, Db, Scope, ScriptPage};
+use crate::keyspace::{Database, Db, Scope};
 use crate::nonblocking;
 use crate::reply::Reply;
 use crate::script::{Call, Flags, Host, Limits, NO_SYSTEM_MEMORY};
@@ -79,11 +79,12 @@ pub fn run(
     let phase = if db.is_replicated() { REPLICATED } else { KILLABLE };
     scripts.phase.store(phase, Relaxed);
     scripts.set_running(true);
+    let is_marking = may_write && begin_marking(db, call, caller);
     let mut commands = Commands {
         first_database: db.database(),
         limits: Limits::configured(db.limits().script_ms, db.limits().script_bytes),
         has_written: false,
-        page: may_write.then(|| db.script_page()).flatten(),
+        is_marking,
         db,
         shard,
         call,
@@ -96,9 +97,31 @@ pub fn run(
     };
     let result = nonblocking::catch(|| scripts.engine.call(call, seed, &mut commands));
     scripts.set_running(false);
+    if is_marking {
+        commands.db.script_page().set_marking(false);
+    }
     scripts.phase.store(IDLE, Relaxed);
     let result = result.filter(|_| !commands.has_given_up);
     agreed(db, access, result.unwrap_or_else(|| nonblocking::give_up()))
+}
+
+/// Marks a script's predicted writes in the commit page, which already has its `KEYS`. If the prediction is all keys,
+/// returns true instead, and the script must mark each key as it writes it (rule F10).
+fn begin_marking(db: &Db<'_>, call: &Call<'_>, caller: Caller<'_>) -> bool {
+    let mut is_marking = false;
+    db.mark_page(|keyspace, page, index| {
+        if prediction::writes_only_keys(call.script, db.version) {
+            return;
+        }
+        match Reach::of_user(caller.permissions) {
+            Reach::All => is_marking = true,
+            prefixes => prefixes.mark(keyspace, page, index),
+        }
+    });
+    if is_marking {
+        db.script_page().set_marking(true);
+    }
+    is_marking
 }
 
 /// Returns `result`, unless the system has refused memory to a script of the log.
@@ -169,8 +192,8 @@ struct Commands<'d, 'k> {
     has_given_up: bool,
     may_write: bool,
     has_written: bool,
-    /// `None` if no further key has to be marked.
-    page: Option<ScriptPage<'k>>,
+    /// Whether each write must first mark its keys in the commit page.
+    is_marking: bool,
     /// The limits until the first write.
     limits: Limits,
     /// Whether commands that need memory are refused. After its first write, a script may finish.
@@ -263,7 +286,11 @@ impl<'d> Commands<'d, '_> {
             "the outline of the script has missed a write"
         );
         self.db.lock_more(Scope::Keys(&keys));
-        self.mark_dirty(spec, argv);
+        if spec.write && self.is_marking {
+            let reach = spec.named_reach(argv);
+            self.db
+                .mark_page(|keyspace, page, index| reach.mark(keyspace, page, index));
+        }
         self.is_accepted = true;
         if let Some(client) = self.caller.client.filter(|_| !spec.write) {
             client.track(self.db, &spec.tracked_keys(argv));
@@ -285,35 +312,6 @@ impl<'d> Commands<'d, '_> {
                 Ok(self.observed().receivers(topic, argv[1], steps))
             }
             _ => self.run(spec, argv, &keys, steps),
-        }
-    }
-
-    /// Marks the keys of a command in the commit page before the command runs (rule F10).
-    ///
-    /// Messages, notifications, invalidations and change feed records leave while the script is still running. Their
-    /// receiver may then ask a standby for a key that the script has yet to write. So before a command that can cause any
-    /// of them, the script marks every key that it may write.
-    fn mark_dirty(&mut self, spec: &Spec, argv: Args<'_>) {
-        let Some(ScriptPage {
-            keyspace,
-            page,
-            index,
-        }) = &self.page
-        else {
-            return;
-        };
-        let mark = |reach: Reach<'_>| {
-            page.dirty_keys()
-                .inspect(|keys| reach.mark(keyspace, keys, *index))
-        };
-        if (spec.write && spec.has(PubSub)) || self.db.announces_changes() {
-            // The voter has marked `KEYS` before the entry.
-            if !prediction::writes_only_keys(self.call.script, self.db.version) {
-                mark(Reach::of_user(self.caller.permissions));
-            }
-            self.page = None;
-        } else if spec.write {
-            mark(spec.named_reach(argv));
         }
     }
 

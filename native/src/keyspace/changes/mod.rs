@@ -6,6 +6,7 @@ pub(super) mod effects;
 pub mod history;
 pub(super) mod notify;
 pub mod partial;
+mod script_page;
 pub(super) mod watch;
 
 #[cfg(test)]

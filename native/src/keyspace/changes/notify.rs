@@ -7,7 +7,8 @@ use crate::keyspace::changes::backlog::Backlog;
 use crate::keyspace::changes::broker::{Broker, Topic};
 use crate::keyspace::changes::effects::propagate_removal;
 use crate::keyspace::changes::history::{Cause, History};
-use crate::keyspace::{Database, Db, Expiry, Keyspace};
+use crate::keyspace::changes::script_page::ScriptPage;
+use crate::keyspace::{Database, Db, DirtyKeys, Expiry, Keyspace};
 use crate::value::{HashValue, Value};
 use std::fmt::{self, Write};
 use std::sync::Arc;
@@ -106,6 +107,8 @@ pub struct Listeners {
     pub activity: Arc<Activity>,
     /// The recently changed keys.
     pub history: History,
+    /// The commit page, which must cover a running script before any receiver learns of that script.
+    pub script_page: ScriptPage,
     classes: AtomicU16,
 }
 
@@ -132,6 +135,7 @@ impl Listeners {
 
     /// Publishes a message. Returns the number of receivers on all peers.
     fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
+        self.script_page.reveal();
         let diverted = self
             .history
             .partial
@@ -139,14 +143,13 @@ impl Listeners {
         diverted.unwrap_or_else(|| self.broker.publish(topic, channel, message))
     }
 
-    /// See [`Db::announces_changes`].
-    fn announce_changes(&self) -> bool {
-        self.classes() != Classes::default() || self.broker.is_tracking() || self.history.has_readers()
-    }
-
     /// Whether a receiver waits for expired keys.
     pub(in crate::keyspace) fn await_expiry(&self) -> bool {
-        self.announce_changes() || self.backlog.is_active() || self.history.partial.awaits_expiry()
+        self.classes() != Classes::default()
+            || self.broker.is_tracking()
+            || self.history.has_readers()
+            || self.backlog.is_active()
+            || self.history.partial.awaits_expiry()
     }
 }
 
@@ -171,6 +174,7 @@ impl Notifier<'_> {
         }
         let delivers = self.listeners.history.partial.route_change(key);
         if delivers && self.listeners.broker.is_tracking() {
+            self.listeners.script_page.reveal();
             self.listeners.broker.invalidate(key, by_command);
         }
     }
@@ -237,6 +241,7 @@ impl Notifier<'_> {
             self.listeners.history.record(Cause::Flush, b"");
         }
         if self.listeners.history.partial.route_flush() {
+            self.listeners.script_page.reveal();
             self.listeners.broker.invalidate_all();
         }
     }
@@ -275,9 +280,15 @@ impl<'k> Db<'k> {
         &self.keyspace.listeners.broker
     }
 
-    /// Whether a command can cause a keyspace notification, an invalidation or a change feed record.
-    pub fn announces_changes(&self) -> bool {
-        self.keyspace.listeners.announce_changes()
+    /// Where a script marks the keys that it writes.
+    pub fn script_page(&self) -> &'k ScriptPage {
+        &self.keyspace.listeners.script_page
+    }
+
+    /// Marks keys for the current log entry in the commit page, if this process has opened one.
+    pub fn mark_page(&self, mark: impl FnOnce(&Keyspace, &DirtyKeys, u64)) {
+        self.script_page()
+            .mark(|dirty_keys, index| mark(self.keyspace, dirty_keys, index));
     }
 
     /// Publishes a message. Returns the number of receivers on all peers.

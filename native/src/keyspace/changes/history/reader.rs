@@ -192,6 +192,7 @@ impl Cursor {
             (self.history, self.next) = (history.id.into(), first);
         }
         if self.next < records.next {
+            shard.listeners.script_page.reveal();
             let after = chunks.partition_point(|chunk| chunk.first <= self.next);
             return Ok(chunks
                 .get(after - 1)

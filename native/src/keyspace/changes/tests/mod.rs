@@ -1,7 +1,8 @@
-//! Tests of the broker and the backlog, which both wake their readers through an inbox.
+//! Tests of the broker and the backlog, which both wake their readers through an inbox, and of a script's marks.
 
 mod backlog;
 mod broker;
+mod script_page;
 
 use super::broker::Inbox;
 use crate::keyspace::blocking::WakeupSocket;

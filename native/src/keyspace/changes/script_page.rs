@@ -1,0 +1,51 @@
+//! The commit page as a running script sees it (rule F10 in `docs/consensus.md`).
+//!
+//! A script whose writes cannot be predicted marks each key just before it writes it. But messages, notifications,
+//! invalidations and change feed records leave while the script is still running, and their receiver may then ask a
+//! standby for a key that the script has yet to write. So whatever delivers one of them calls [`ScriptPage::reveal`] first.
+
+use crate::keyspace::{DirtyKeys, PageView};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+
+/// Where the scripts of a voter mark their writes. Does nothing in a process that has opened no commit page.
+#[derive(Debug, Default)]
+pub struct ScriptPage {
+    /// The page and the index of the current log entry. The reference is weak, so that it does not keep a closed page mapped.
+    entry: Mutex<(Weak<PageView>, u64)>,
+    /// Whether a running script may still write keys that it has not marked.
+    is_marking: AtomicBool,
+}
+
+impl ScriptPage {
+    /// Called by a voter before it applies the entry at `index`. A page that is opened later needs no marks for this
+    /// entry: it begins with all keys dirty up to the commit index.
+    pub fn begin_entry(&self, page: &Arc<PageView>, index: u64) {
+        *self.entry.lock() = (Arc::downgrade(page), index);
+    }
+
+    /// Calls `mark` with the page's dirty keys and the index of the current entry, if there is a page.
+    pub fn mark(&self, mark: impl FnOnce(&DirtyKeys, u64)) {
+        let (page, index) = {
+            let entry = self.entry.lock();
+            (entry.0.upgrade(), entry.1)
+        };
+        if let Some(dirty_keys) = page.as_deref().and_then(PageView::dirty_keys) {
+            mark(dirty_keys, index);
+        }
+    }
+
+    /// Records the start or the end of a script that marks its keys as it writes them.
+    pub fn set_marking(&self, is_marking: bool) {
+        self.is_marking.store(is_marking, Ordering::Release);
+    }
+
+    /// Marks all keys if such a script is running. Any thread may call it.
+    #[inline]
+    pub(super) fn reveal(&self) {
+        if self.is_marking.load(Ordering::Acquire) {
+            self.mark(DirtyKeys::mark_all);
+        }
+    }
+}

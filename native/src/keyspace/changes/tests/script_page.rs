@@ -1,0 +1,43 @@
+use super::Reader;
+use crate::command::execute_now;
+use crate::keyspace::changes::broker::Topic;
+use crate::keyspace::{Keyspace, PageMemory, PageView, WallOffset};
+use std::sync::Arc;
+
+const WRITE: &str = "redis.call('SET', 'written', 1)";
+
+/// Applies an entry with a script and a message behind it. Returns whether a standby that lacks the entry may read the
+/// script's key, and any other.
+fn readable_after(keyspace: &Keyspace, script: &str) -> (bool, bool) {
+    let page = Arc::new(PageView::open(PageMemory::on_heap(), "page", 0).unwrap());
+    let dirty_keys = page.dirty_keys().unwrap();
+    // The first entry in a page marks all keys, so the script is in the second.
+    for index in [1, 2] {
+        dirty_keys.mark_entry(index, 0, WallOffset::default());
+    }
+    keyspace.listeners().script_page.begin_entry(&page, 2);
+    execute_now(keyspace, &[b"EVAL", script.as_bytes(), b"0"]).unwrap();
+    execute_now(keyspace, &[b"PUBLISH", b"news", b""]).unwrap();
+    let allows = |key: &[u8]| dirty_keys.allow(keyspace, 1, Some(&[key]));
+    // Two other keys, because one may share its slot with the script's.
+    (allows(b"written"), allows(b"a") || allows(b"b"))
+}
+
+#[test]
+fn a_silent_script_marks_only_its_writes() {
+    assert_eq!(readable_after(&Keyspace::new(), WRITE), (false, true));
+}
+
+#[test]
+fn a_message_of_a_script_marks_all_keys() {
+    let script = format!("{WRITE} redis.call('PUBLISH', 'news', '')");
+    assert_eq!(readable_after(&Keyspace::new(), &script), (false, false));
+}
+
+#[test]
+fn an_invalidation_by_a_script_marks_all_keys() {
+    let (keyspace, reader) = (Keyspace::new(), Reader::new());
+    let broker = &keyspace.listeners().broker;
+    broker.subscribe(&reader.inbox, Topic::Prefix, b"w");
+    assert_eq!(readable_after(&keyspace, WRITE), (false, false));
+}
