@@ -24,8 +24,8 @@ impl<M: Machine> ShardLog<M> {
     /// On the voter, marks the keys of a committed entry in the page. Must be called before the entry is applied.
     /// Otherwise a leased read could return its write, and a later read on a standby the previous value.
     ///
-    /// A script marks its other keys as it runs. BullMQ's scripts compute their key names, so a prediction would cover all
-    /// keys, and every read on a standby would wait for the queue's backlog of entries.
+    /// A script marks the keys outside its `KEYS` as it runs. BullMQ's scripts compute their key names, so a prediction
+    /// would cover all keys, and every read on a standby would wait for the queue's backlog of entries.
     pub(super) fn publish_commit(&self, index: Index, payload: Option<&Arc<[u8]>>) {
         if let Some(payload) = payload
             && let Some(shard) = self.machine.registered()
