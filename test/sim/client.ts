@@ -42,12 +42,8 @@ export class Client {
     return [...this.#calls.keys()].find((call) => !this.#patient.has(call.split(' ')[0] ?? ''));
   }
 
-  /**
-   * For how long the call {@link waitsFor} has waited, or 0. It is also 0 while the process is held back, because its calls
-   * then wait for the process itself and not for a leader.
-   */
+  /** For how long the call {@link waitsFor} has waited, or 0. */
   get waitedMs(): number {
-    if (this.#process.isHeldBack) return 0;
     const { now } = this.#world.scheduler;
     return now - (this.#calls.get(this.waitsFor ?? '') ?? now);
   }

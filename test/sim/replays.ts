@@ -44,6 +44,8 @@ export async function runReplay(world: World, handOver: HandOver): Promise<Peer[
   // Among equal followers, a leader chooses the first. So that one is usually held back.
   const follower = (world.random.chance(0.7) ? others[0] : world.random.pick(others)) as Peer;
   await gatherShards(world, leader);
+  // A call that the follower has already made would wait for the follower itself, and could time out.
+  await until(world, 'a call', () => world.clients.every(({ waitsFor }) => waitsFor === undefined));
   const release = (follower.process as Process).holdBack();
   await until(world, 'the growth of the backlog', () => hasBacklog(world, follower));
   // The leader learns of the backlog with the next heartbeat.
