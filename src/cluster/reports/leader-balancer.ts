@@ -88,7 +88,7 @@ export class LeaderBalancer {
       .filter((peer) => reachOf(peer) > reach)
       .sort((a, b) => reachOf(b) - reachOf(a));
     const detours = led.flatMap(({ shard, voters }) => {
-      const [best] = better.filter(({ id }) => voters.includes(id));
+      const [best] = better.filter(({ id }) => voters.includes(id) && isStaying(id, shards));
       if (best === undefined) return [];
       return {
         shard,
@@ -122,7 +122,9 @@ export class LeaderBalancer {
     // Move the highest-numbered shard. Shard 0 stays, because Sentinel clients reconnect when its leader changes. The
     // target must be a voter in the shard, and must not be replaying its log: the shard would stall until the replay
     // finished (rule G9).
-    const descending = led.filter(({ shard }) => shard > 0).sort((a, b) => b.shard - a.shard);
+    const descending = led
+      .filter(({ shard, voters }) => shard > 0 && voters.every((id) => isStaying(id, shards)))
+      .sort((a, b) => b.shard - a.shard);
     for (const to of targets) {
       const found = descending.find(
         ({ voters, replaying }) => voters.includes(to) && !replaying?.includes(to),
@@ -135,6 +137,13 @@ export class LeaderBalancer {
     return [];
   }
 }
+
+/**
+ * False for a removed member, which loses its vote in shard 0 first (rule C7). It would have to pass a shard straight back
+ * (rule C6). And any other transfer of that shard would delay the removal, and prolong its outage.
+ */
+const isStaying = (id: MemberId, shards: readonly DriverStatus[]): boolean =>
+  shards.some(({ shard, voters }) => shard === 0 && voters.includes(id));
 
 /** Like a closing member, a member that is waiting for its disk must not be handed any shards. */
 const reachOf = ({ report }: ConnectedPeer): number => (report?.diskWait ? 0 : (report?.reach ?? 0));

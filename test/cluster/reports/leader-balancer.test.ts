@@ -74,6 +74,15 @@ describe('the leader balancer', () => {
     ).not.toContain(4);
   });
 
+  it.each([2, 9])('moves no shard until it has removed a member, whose reach is %i', (reach) => {
+    const balancer = settled();
+    balancer.reported(3, reach);
+    const shards = shardsOf(1, 1, 1).map((status) =>
+      status.shard === 0 ? { ...status, voters: [1, 2] } : status,
+    );
+    for (const nowMs of [MINUTE, 2 * MINUTE]) expect(balancer.moves(1, shards, nowMs)).toEqual([]);
+  });
+
   it('hands a shard to a peer that leads at least two fewer, one at a time', () => {
     const balancer = settled();
     expect(balancer.moves(1, shardsOf(1, 1, 1, 2), MINUTE)).toMatchObject([{ shard: 2, to: 3 }]);
