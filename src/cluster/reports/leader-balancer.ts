@@ -88,7 +88,7 @@ export class LeaderBalancer {
       .filter((peer) => reachOf(peer) > reach)
       .sort((a, b) => reachOf(b) - reachOf(a));
     const detours = led.flatMap(({ shard, voters }) => {
-      const [best] = better.filter(({ id }) => voters.includes(id) && isStaying(id, shards));
+      const [best] = better.filter(({ id }) => voters.includes(id) && !this.#isLeaving(id, shards));
       if (best === undefined) return [];
       return {
         shard,
@@ -123,7 +123,7 @@ export class LeaderBalancer {
     // target must be a voter in the shard, and must not be replaying its log: the shard would stall until the replay
     // finished (rule G9).
     const descending = led
-      .filter(({ shard, voters }) => shard > 0 && voters.every((id) => isStaying(id, shards)))
+      .filter(({ shard, voters }) => shard > 0 && !voters.some((id) => this.#isLeaving(id, shards)))
       .sort((a, b) => b.shard - a.shard);
     for (const to of targets) {
       const found = descending.find(
@@ -136,14 +136,15 @@ export class LeaderBalancer {
     }
     return [];
   }
-}
 
-/**
- * False for a removed member, which loses its vote in shard 0 first (rule C7). It would have to pass a shard straight back
- * (rule C6). And any other transfer of that shard would delay the removal, and prolong its outage.
- */
-const isStaying = (id: MemberId, shards: readonly DriverStatus[]): boolean =>
-  shards.some(({ shard, voters }) => shard === 0 && voters.includes(id));
+  /**
+   * Whether shard 0 has removed this connected member, so that the other shards are about to follow (rule C7). The member
+   * would have to pass a shard straight back (rule C6), and a transfer to any other peer would delay the removal.
+   */
+  #isLeaving(id: MemberId, shards: readonly DriverStatus[]): boolean {
+    return this.#connected.has(id) && shards.some(({ shard, voters }) => shard === 0 && !voters.includes(id));
+  }
+}
 
 /** Like a closing member, a member that is waiting for its disk must not be handed any shards. */
 const reachOf = ({ report }: ConnectedPeer): number => (report?.diskWait ? 0 : (report?.reach ?? 0));

@@ -83,6 +83,13 @@ describe('the leader balancer', () => {
     for (const nowMs of [MINUTE, 2 * MINUTE]) expect(balancer.moves(1, shards, nowMs)).toEqual([]);
   });
 
+  it('balances a shard that keeps a lost voter after a recovery of shard 0', () => {
+    const shards = shardsOf(1, 1, 1).map((status) =>
+      status.shard === 0 ? status : { ...status, voters: [1, 2, 4] },
+    );
+    expect(settled().moves(1, shards, MINUTE)).toMatchObject([{ shard: 2, to: 2 }]);
+  });
+
   it('hands a shard to a peer that leads at least two fewer, one at a time', () => {
     const balancer = settled();
     expect(balancer.moves(1, shardsOf(1, 1, 1, 2), MINUTE)).toMatchObject([{ shard: 2, to: 3 }]);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 const WRITE: &str = "redis.call('SET', 'written', 1)";
 
-/// Applies an entry with a script and a message behind it. Returns whether a standby that lacks the entry may read the
-/// script's key, and any other.
+/// Applies an entry with a script and a message behind it. Returns whether a standby that does not have the entry may
+/// read the script's key, and any other.
 fn readable_after(keyspace: &Keyspace, script: &str) -> (bool, bool) {
     let page = Arc::new(PageView::open(PageMemory::on_heap(), "page", 0).unwrap());
     let dirty_keys = page.dirty_keys().unwrap();
