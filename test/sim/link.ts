@@ -4,7 +4,7 @@ import { HoldfastError } from '../../src/base/errors.js';
 import { limits } from '../../src/base/limits.js';
 import type { PeerLinks } from '../../src/cluster/worker/platform.js';
 import { type FrameKind, frameHeaderBytes, shardOfFrame, splitFrames } from '../../src/net/codec/frame.js';
-import type { Hello } from '../../src/net/handshake.js';
+import { type Hello, zeroId } from '../../src/net/handshake.js';
 import type { LinkOptions } from '../../src/net/link.js';
 import { type LinkTarget, leadsTo } from '../../src/net/link-targets.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
@@ -129,6 +129,9 @@ export class VirtualLink implements PeerLinks {
         return;
       }
       const clone = [this, other].find(({ id }) => this.#world.peer(id).memberId !== id);
+      // A process without a cluster counts no votes, and may reach a copy at a reused address (rule I5). The `Network` knows
+      // a copy by another id than its own, so it cannot carry that connection.
+      if (clone !== undefined && (clone === this ? theirs : own).clusterId === zeroId) return;
       check(
         clone === undefined,
         'one process for each vote',
