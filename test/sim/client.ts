@@ -137,7 +137,8 @@ export class Client {
       await this.#process.clients[shard]?.barrier();
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      this.#failed(error);
+      // A store that closes before it has opened may never get the data for this read.
+      if (this.#process.isOpen || error.code !== 'CLOSED') this.#failed(error);
       return;
     }
     this.#read('barrier', shard, key, start);
