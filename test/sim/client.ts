@@ -11,7 +11,6 @@ import type { World } from './world.js';
 /** A caller in one process, with several calls at a time. It ends with the process. */
 export class Client {
   readonly #world: World;
-  readonly #peer: Peer;
   readonly #process: Process;
   readonly #name: string;
   #count = 0;
@@ -25,7 +24,6 @@ export class Client {
 
   constructor(world: World, peer: Peer, process: Process, name: number) {
     this.#world = world;
-    this.#peer = peer;
     this.#process = process;
     this.#name = `${peer.id}.${process.pid}.${name}`;
   }
@@ -38,7 +36,7 @@ export class Client {
 
   /** Like {@link waitsFor}, but on a peer that stays partitioned, a patient write rightly waits forever. */
   overdueCall(healthy: readonly Peer[]): string | undefined {
-    if (this.#process.hasEnded || healthy.includes(this.#peer)) return this.waitsFor;
+    if (this.#process.hasEnded || healthy.includes(this.#process.peer)) return this.waitsFor;
     return [...this.#calls.keys()].find((call) => !this.#patient.has(call.split(' ')[0] ?? ''));
   }
 
@@ -81,7 +79,7 @@ export class Client {
         this.#push(shard, key, name, swarm.valueBytes),
       );
     else if (what < 0.9) this.#leasedRead(shard, key);
-    else if (generationIn(this.#process, shard) === 0 || !this.#world.recoveries?.wasLost(this.#peer))
+    else if (generationIn(this.#process, shard) === 0 || !this.#world.recoveries?.wasLost(this.#process.peer))
       this.#localRead(shard, key);
     this.finished++;
   }
