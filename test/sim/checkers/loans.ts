@@ -4,8 +4,8 @@ import type { Process } from '../process.js';
 import type { Random } from '../random.js';
 import { check } from './violation.js';
 
-/** Longer than the interval of maintenance under traffic. The next pass closes a lane that has no commit page. */
-const MAINTENANCE_MS = 150;
+/** Longer than the interval of maintenance without traffic. The next pass closes a lane that has no commit page. */
+const MAINTENANCE_MS = 550;
 
 /** Each way in which the worker reaches a log. Returns undefined if it does not apply to the shard now. */
 const ACCESSORS: Readonly<Record<string, (driver: ShardDriver, process: Process) => unknown>> = {
