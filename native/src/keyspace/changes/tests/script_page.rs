@@ -5,10 +5,16 @@ use crate::keyspace::{Keyspace, PageMemory, PageView, WallOffset};
 use std::sync::Arc;
 
 const WRITE: &str = "redis.call('SET', 'written', 1)";
+const EVAL: &[&str] = &["EVAL", WRITE, "0"];
 
-/// Applies an entry with a script and a message behind it. Returns whether a standby that does not have the entry may
-/// read the script's key, and any other.
-fn readable_after(keyspace: &Keyspace, script: &str) -> (bool, bool) {
+fn run(keyspace: &Keyspace, request: &[&str]) {
+    let argv = Vec::from_iter(request.iter().map(|word| word.as_bytes()));
+    execute_now(keyspace, &argv).unwrap();
+}
+
+/// Applies an entry with a request that runs a script, and a message behind it. Returns whether a standby that does not
+/// have the entry may read the script's key, and any other.
+fn readable_after(keyspace: &Keyspace, request: &[&str]) -> (bool, bool) {
     let page = Arc::new(PageView::open(PageMemory::on_heap(), "page", 0).unwrap());
     let dirty_keys = page.dirty_keys().unwrap();
     // The first entry in a page marks all keys, so the script is in the second.
@@ -16,8 +22,8 @@ fn readable_after(keyspace: &Keyspace, script: &str) -> (bool, bool) {
         dirty_keys.mark_entry(index, 0, WallOffset::default());
     }
     keyspace.listeners().script_page.begin_entry(&page, 2);
-    execute_now(keyspace, &[b"EVAL", script.as_bytes(), b"0"]).unwrap();
-    execute_now(keyspace, &[b"PUBLISH", b"news", b""]).unwrap();
+    run(keyspace, request);
+    run(keyspace, &["PUBLISH", "news", ""]);
     let allows = |key: &[u8]| dirty_keys.allow(keyspace, 1, Some(&[key]));
     // Two other keys, because one may share its slot with the script's.
     (allows(b"written"), allows(b"a") || allows(b"b"))
@@ -25,13 +31,33 @@ fn readable_after(keyspace: &Keyspace, script: &str) -> (bool, bool) {
 
 #[test]
 fn a_silent_script_marks_only_its_writes() {
-    assert_eq!(readable_after(&Keyspace::new(), WRITE), (false, true));
+    assert_eq!(readable_after(&Keyspace::new(), EVAL), (false, true));
+}
+
+#[test]
+fn a_silent_function_marks_only_its_writes() {
+    let keyspace = Keyspace::new();
+    let library = format!("#!lua name=library\nredis.register_function('write', function() {WRITE} end)");
+    run(&keyspace, &["FUNCTION", "LOAD", &library]);
+    assert_eq!(readable_after(&keyspace, &["FCALL", "write", "0"]), (false, true));
+}
+
+#[test]
+fn a_script_of_a_restricted_user_marks_the_prefixes_of_that_user() {
+    let permissions = "+* -flushall -flushdb -swapdb ~w* &*";
+    // The write never runs, so only the prediction can mark its key.
+    let script = format!("if ARGV[1] then {WRITE} end");
+    let request = ["HOLDFAST.AS", permissions, "", "", "eval", &script, "0"];
+    assert_eq!(readable_after(&Keyspace::new(), &request), (false, true));
 }
 
 #[test]
 fn a_message_of_a_script_marks_all_keys() {
     let script = format!("{WRITE} redis.call('PUBLISH', 'news', '')");
-    assert_eq!(readable_after(&Keyspace::new(), &script), (false, false));
+    assert_eq!(
+        readable_after(&Keyspace::new(), &["EVAL", &script, "0"]),
+        (false, false)
+    );
 }
 
 #[test]
@@ -39,5 +65,5 @@ fn an_invalidation_by_a_script_marks_all_keys() {
     let (keyspace, reader) = (Keyspace::new(), Reader::new());
     let broker = &keyspace.listeners().broker;
     broker.subscribe(&reader.inbox, Topic::Prefix, b"w");
-    assert_eq!(readable_after(&keyspace, WRITE), (false, false));
+    assert_eq!(readable_after(&keyspace, EVAL), (false, false));
 }
