@@ -129,10 +129,10 @@ export class VirtualLink implements PeerLinks {
         return;
       }
       const clone = [this, other].find(({ id }) => this.#world.peer(id).memberId !== id);
-      // A process without a cluster counts no votes, and may reach a copy at a reused address (rule I5), unless it is connected
-      // to the original (rule I6). The `Network` knows a copy by another id than its own, so it cannot carry that connection.
-      const [end, { clusterId }] = clone === this ? [other, theirs] : [this, own];
-      if (clone && clusterId === zeroId && !end.isUp(this.#world.peer(clone.id).memberId)) return;
+      // A process without a cluster counts no votes, so it may reach a copy at a reused address (rule I5). The `Network` cannot
+      // carry that connection, so we drop it. A process that is connected to the original must refuse the copy (rule I6).
+      const [third, { clusterId }] = clone === this ? [other, theirs] : [this, own];
+      if (clone && clusterId === zeroId && !third.isUp(this.#world.peer(clone.id).memberId)) return;
       check(
         clone === undefined,
         'one process for each vote',

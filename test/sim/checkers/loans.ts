@@ -4,7 +4,7 @@ import type { Process } from '../process.js';
 import type { Random } from '../random.js';
 import { check } from './violation.js';
 
-/** Longer than the interval of maintenance without traffic. The next pass closes a lane that has no commit page. */
+/** The next maintenance pass closes a lane that has no commit page. Without traffic that takes 400 ms, on a clock that may be slow. */
 const MAINTENANCE_MS = 550;
 
 /** Each way in which the worker reaches a log. Returns undefined if it does not apply to the shard now. */
