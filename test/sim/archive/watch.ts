@@ -74,9 +74,9 @@ export class ArchiveWatch {
   readonly #disturbedUntilMs = new Map<Store | undefined, number>();
   /** Since when each process has been an open voter of the writing cluster without a break. */
   readonly #votesSinceMs = new WeakMap<Process, number>();
-  /** By `peer/shard`: the time of the last vote in a roll call, and of the last change of the role. */
+  /** By `peer/shard`: the time of the last vote in a roll call, and of the last step in which the peer did not lead. */
   readonly #votedAtMs = new Map<string, number>();
-  readonly #roleSinceMs = new Map<string, number>();
+  readonly #followedAtMs = new Map<string, number>();
   /** By `peer/shard`: since when the process has led the shard as the writer of the present timeline. */
   readonly #ledSinceMs = new Map<string, number>();
 
@@ -365,9 +365,7 @@ export class ArchiveWatch {
     this.#world.trace(() => `${peer.id} reports ${JSON.stringify(event)}`);
     if (event.event === 'backupFailed') this.#checkAlarm(peer, event.message);
     if (event.event !== 'role') return;
-    const who = `${peer.id}/${event.shard}`;
-    this.#roleSinceMs.set(who, this.#world.scheduler.now);
-    this.#ledSinceMs.delete(who);
+    this.#ledSinceMs.delete(`${peer.id}/${event.shard}`);
     if (event.role === 'leader') this.#checkStart(peer);
   }
 
@@ -436,9 +434,11 @@ export class ArchiveWatch {
   stepped(peer: Peer, process: Process): void {
     const { timeline, tips = [] } = this.audit.newest ?? {};
     for (const [shard, tip] of tips.entries()) {
+      const who = `${peer.id}/${shard}`;
+      // The `role` event would come too late: the winner of a roll call leads one step before it.
+      if (!peer.driver(shard)?.leads) this.#followedAtMs.set(who, this.#world.scheduler.now);
       const { target, archived, lagMs } = process.worker.backups.uploads?.statusOf(shard) ?? {};
       if (target === undefined || target.timeline !== timeline?.number) continue;
-      const who = `${peer.id}/${shard}`;
       const { clusterId = '' } = timeline.owner ?? {};
       // After a recovery, the shards keep their target until the next tick. The application already sees that there is none.
       const isRecovered = process.run?.network.bootstrap?.ancestors?.includes(clusterId);
@@ -458,7 +458,7 @@ export class ArchiveWatch {
       );
       // Any other process repeats the age in a report, and needs a correct wall clock to know how long that has travelled.
       const completeAtMs = this.#world.scheduler.now - (lagMs ?? Number.POSITIVE_INFINITY) - 1;
-      if (!peer.driver(shard)?.leads || completeAtMs < (this.#roleSinceMs.get(who) ?? 0)) continue;
+      if (completeAtMs < (this.#followedAtMs.get(who) ?? 0)) continue;
       const promised = this.#historiesOf(peer, shard).newestAt(completeAtMs);
       const text = () => `${who} reports ${lagMs} ms, but the archive lacks ${textOf(promised)}`;
       this.#check(has(promised), 'backup lag', text);
