@@ -72,7 +72,8 @@ export class LoanChecker {
     // A call on a kept native object ends the loan, but nobody then advances the logs or waits for their entries.
     const isKnown = run.shards.logDriver.loan.isActive === (isLent || this.#isHandedBack);
     this.#require(isKnown, 'end of a loan', 'has bypassed LogDriver.reclaim');
-    if (this.#owesAdvance) this.#requireAdvance();
+    // After a promotion or a handover, the next run owes the advance, and only once it has started.
+    if (this.#owesAdvance && isTicking) this.#requireAdvance();
     if (mayHaveLanes && isTicking) this.#checkLanes();
   }
 
