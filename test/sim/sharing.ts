@@ -187,7 +187,10 @@ export class Sharing {
       process !== undefined && (process.isClosing || !host.process?.engine.peer.state.isIn('active'));
     world.isCalm = true;
     world.network.heal();
-    for (const { disk } of world.peers) disk.syncMs = world.swarm.disk.syncMs;
+    for (const { disk } of world.peers) {
+      disk.syncMs = world.swarm.disk.syncMs;
+      disk.trouble = undefined;
+    }
     await world.run(world.scheduler.now + PATIENCE_MS, () => !world.peers.some(isUnsettled));
     const { id, process } = world.peers.find(isUnsettled) ?? {};
     check(id === undefined, 'liveness', () => `${id} stays ${process?.engine.peer.state.role.name}`);
