@@ -85,11 +85,13 @@ export class Client {
   }
 
   /**
-   * A shared directory has no leader while its processes keep being killed. `close()` then gives up on reads immediately, and on
-   * the writes of an open store after `closeDrainMs`. `isAwaited`: the call is such a write, and that time has not passed.
+   * `close()` may reject any call of a store that has not opened. A shared directory also has no leader while its processes keep
+   * being killed. `close()` then gives up on reads immediately, and on writes after `closeDrainMs`. `isAwaited`: the call is a
+   * write, and that time has not passed.
    */
   #failed(error: HoldfastError, isAwaited = false): void {
-    if (isAwaited || error.code !== 'CLOSED' || this.#world.sharing === undefined) this.failure ??= error;
+    const mayReject = !this.#process.isOpen || (this.#world.sharing !== undefined && !isAwaited);
+    if (error.code !== 'CLOSED' || !mayReject) this.failure ??= error;
   }
 
   async #waiting(call: string, outcome: Promise<void>): Promise<void> {
@@ -120,7 +122,7 @@ export class Client {
       this.#world.writes++;
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      this.#failed(error, this.#process.isOpen && scheduler.now < beganAt + limits.closeDrainMs);
+      this.#failed(error, scheduler.now < beganAt + limits.closeDrainMs);
       if (!error.mayTakeEffect) push.outcome = 'refused';
     }
   }
@@ -135,8 +137,7 @@ export class Client {
       await this.#process.clients[shard]?.barrier();
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      // A store that closes before it has opened may never get the data for this read.
-      if (this.#process.isOpen || error.code !== 'CLOSED') this.#failed(error);
+      this.#failed(error);
       return;
     }
     this.#read('barrier', shard, key, start);
