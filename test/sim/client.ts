@@ -90,7 +90,8 @@ export class Client {
    * write, and that time has not passed.
    */
   #failed(error: HoldfastError, isAwaited = false): void {
-    const mayReject = !this.#process.isOpen || (this.#world.sharing !== undefined && !isAwaited);
+    const { isClosing, isOpen } = this.#process;
+    const mayReject = (isClosing && !isOpen) || (this.#world.sharing !== undefined && !isAwaited);
     if (error.code !== 'CLOSED' || !mayReject) this.failure ??= error;
   }
 

@@ -456,7 +456,7 @@ export class ArchiveWatch {
         'archived writes',
         () => `${who} reports ${textOf(newestEntryId(archived))}`,
       );
-      // Any other process repeats the age in a report, and needs a correct wall clock to know how long that has travelled.
+      // Only a leader's own lag is checked. A follower repeats a report, and needs a correct wall clock to know its age.
       const completeAtMs = this.#world.scheduler.now - (lagMs ?? Number.POSITIVE_INFINITY) - 1;
       if (completeAtMs < (this.#followedAtMs.get(who) ?? 0)) continue;
       const promised = this.#historiesOf(peer, shard).newestAt(completeAtMs);
