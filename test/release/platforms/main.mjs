@@ -17,7 +17,10 @@ import { Wine } from './wine.mjs';
 
 const ROOT = resolve(import.meta.dirname, '../../..');
 const HOST_ADDON = 'holdfast.linux-x64-gnu.node';
-/** The suite has a shorter limit of its own, but its timer cannot fire if Node.js hangs while it exits. */
+/**
+ * The suite has a shorter limit of its own, but its timer cannot fire if Node.js hangs while it exits, or if the server of
+ * Wine has crashed. Wine 8 rarely does that during `checkSharedDirectory`, and then leaves `winedevice.exe` running.
+ */
 const PART_TIMEOUT_MS = 660_000;
 
 /**
