@@ -23,11 +23,11 @@ import { HARMS } from '../../disk/harms.js';
 import { freePeers } from '../../support/cluster.js';
 import { variants } from '../../support/effort.js';
 import type { PeerProcess } from '../../support/processes.js';
-import { firstShard, SOON, Workers } from './workers.js';
+import { firstShard, ONE_SNAPSHOT, SOON, Workers } from './workers.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-const OPTIONS = { name: 'a', snapshotLogBytes: 100_000 };
+const OPTIONS = { name: 'a', snapshotLogBytes: ONE_SNAPSHOT.logBytes };
 
 function filesIn(dir: string): string[] {
   const paths = readdirSync(dir, { recursive: true, encoding: 'utf8' }).map((name) => join(dir, name));
@@ -40,7 +40,7 @@ const pathsOf = (file: NeededFile, dir: string) => filesIn(dir).filter((path) =>
 /** Starts a store with one key that is only in its snapshot, and one that is only in its log. */
 async function startFilled(workers: Workers): Promise<PeerProcess> {
   const worker = await workers.start();
-  await worker.ask('setLong', 'early', 200_000);
+  await worker.ask('setLong', 'early', ONE_SNAPSHOT.valueBytes);
   await vi.waitFor(async () => {
     const { snapshots, isCompacting } = await firstShard(worker);
     expect([snapshots?.count, isCompacting]).toEqual([1, false]);
@@ -51,7 +51,7 @@ async function startFilled(workers: Workers): Promise<PeerProcess> {
 
 async function expectKeys(dir: string): Promise<void> {
   await using store = await open({ ...OPTIONS, dir });
-  expect([await store.strlen('early'), await store.get('late')]).toEqual([200_000, 'v']);
+  expect([await store.strlen('early'), await store.get('late')]).toEqual([ONE_SNAPSHOT.valueBytes, 'v']);
 }
 
 /** Reads the files as a start does, without their locks. */

@@ -9,6 +9,12 @@ import { assertEachWriteOnce, type HammerResult, PeerProcess } from '../../suppo
 
 export const SOON = { timeout: 15_000, interval: 10 } as const;
 
+/**
+ * With `logBytes` as `snapshotLogBytes`, one write of `valueBytes` causes exactly one snapshot. A request over 120 KiB would be
+ * split (rule X6). A first snapshot could then fall between its parts, and a second one would soon replace it.
+ */
+export const ONE_SNAPSHOT = { logBytes: 100_000, valueBytes: 110_000 } as const;
+
 /** The processes of one directory. */
 export class Workers implements AsyncDisposable {
   readonly dir: string;

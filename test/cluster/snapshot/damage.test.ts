@@ -1,17 +1,18 @@
 /** Damaged files of real stores (rule S9). `sim/starts.test.ts` has the other cases. */
+import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { listSnapshots } from '../../../dist/disk/snapshot-files.js';
-import { SOON, Workers } from '../sharing/workers.js';
+import { ONE_SNAPSHOT, SOON, Workers } from '../sharing/workers.js';
 
-const OPTIONS = { snapshotLogBytes: 100_000 };
+const OPTIONS = { snapshotLogBytes: ONE_SNAPSHOT.logBytes };
 const LONG = { timeout: 60_000 };
 
 async function withSnapshot(dir: string) {
   const store = await open({ ...OPTIONS, dir });
-  await store.set('k', 'x'.repeat(500_000));
+  await store.set('k', randomBytes(ONE_SNAPSHOT.valueBytes));
   await expect.poll(async () => (await store.status()).shards[0]?.snapshotIndex, SOON).toBeGreaterThan(0);
   return { store, shardDir: join(dir, 'shard-0') };
 }
@@ -28,7 +29,7 @@ test('a worker joins although the snapshot is damaged, and the directory opens a
   expect(codes).toEqual(['CORRUPT']);
   await store.close();
   await using restarted = await open({ ...OPTIONS, dir: workers.dir });
-  expect(await restarted.strlen('k')).toBe(500_000);
+  expect(await restarted.strlen('k')).toBe(ONE_SNAPSHOT.valueBytes);
 });
 
 test('close() writes no snapshot into a directory that has replaced its own', LONG, async () => {
