@@ -6,6 +6,7 @@ import {
   fstatSync,
   fsyncSync,
   rmSync,
+  type Stats,
   type StatsFs,
   statfsSync,
   statSync,
@@ -189,6 +190,33 @@ export function movedError(path: string): HoldfastError {
     text,
     `. Close the store, bring back the directory and open it again, or ${GO_ON}`,
   );
+}
+
+/**
+ * Detects that a directory was moved, deleted or replaced (rule I8). This is reliable while a file in it is open, because a
+ * new directory could otherwise get the same inode number.
+ */
+export class KnownDirectory {
+  readonly #path: string;
+  readonly #stats: Stats;
+
+  constructor(path: string) {
+    this.#path = path;
+    this.#stats = this.#find();
+  }
+
+  /** Throws {@link movedError} unless the path still leads to the same directory, or `IO` if the lookup fails. */
+  check(): void {
+    if (!isSameFile(this.#find(), this.#stats)) throw movedError(this.#path);
+  }
+
+  #find(): Stats {
+    try {
+      return statSync(this.#path);
+    } catch (error) {
+      throw codeOf(error) === 'ENOENT' ? movedError(this.#path) : fileError('find', this.#path, error);
+    }
+  }
 }
 
 /**

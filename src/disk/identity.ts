@@ -31,6 +31,9 @@ import {
   corrupt,
   DamageError,
   fileError,
+  KnownDirectory,
+  MovedError,
+  movedError,
   newerFormat,
   replaceFile,
   syncDirectory,
@@ -189,6 +192,7 @@ export class Identity {
   /** Rule E15: empty unless the last run was closed cleanly. */
   readonly settledTerms: SettledTerms;
   readonly #path: string;
+  readonly #directory: KnownDirectory;
   #record: IdentityRecord;
   /** Set while `#record` has a change that the file lacks. */
   #retry: NodeJS.Timeout | undefined;
@@ -196,6 +200,7 @@ export class Identity {
 
   private constructor(path: string, record: IdentityRecord, found: IdentityRecord | undefined) {
     this.#path = path;
+    this.#directory = new KnownDirectory(dirname(path));
     this.#record = record;
     this.restarted = found !== undefined;
     this.isSameBoot = found?.bootId === record.bootId;
@@ -325,12 +330,24 @@ export class Identity {
     if (feedReadAtMs !== this.feedReadAtMs) this.#update({ feedReadAtMs });
   }
 
+  #write(record: IdentityRecord): void {
+    this.#checkDirectory();
+    writeRecord(this.#path, record);
+  }
+
+  /** Throws if the directory was moved or replaced, or was emptied and now holds another store (rule I8). */
+  #checkDirectory(): void {
+    this.#directory.check();
+    const found = attempt(() => readRecord(this.#path));
+    if (found !== undefined && found.incarnation !== this.incarnation) throw movedError(this.#path);
+  }
+
   /** Stores a change that may be late. During a shortage, the write is repeated until the identity is closed. */
   #update(change: Partial<IdentityRecord>): void {
     if (this.#closed) return;
     this.#record = { ...this.#record, ...change };
     try {
-      writeRecord(this.#path, this.#record);
+      this.#write(this.#record);
     } catch (error) {
       if (shortageOf(error) === undefined) throw error;
       this.#retry ??= setTimeout(() => this.#writeAgain(), SHORTAGE_RETRY_MS).unref();
@@ -340,15 +357,15 @@ export class Identity {
   /** S12: writes the identity again if its file is missing or damaged. After an error, the caller finds it so again. */
   restore(): void {
     attempt(() => {
-      if (!this.#closed && isIdentityDamaged(this.dir)) writeRecord(this.#path, this.#record);
+      if (!this.#closed && isIdentityDamaged(this.dir)) this.#write(this.#record);
     });
   }
 
   #writeAgain(): void {
     this.#retry = undefined;
     try {
-      // The directory may have been removed and created again by another store, which must keep its identity.
-      if (readRecord(this.#path)?.incarnation === this.incarnation) writeRecord(this.#path, this.#record);
+      // If `identity` is missing, an `rm -rf` may be removing the directory, and a new file would make it fail.
+      if (hasIdentity(this.dir)) this.#write(this.#record);
     } catch (error) {
       rethrowBug(error);
       // A timer has no caller for other errors. The next change, or the next write of the log, reports a broken disk.
@@ -370,6 +387,7 @@ export class Identity {
       if (before.clusterId === bootstrap.clusterId) return;
       throw otherCluster(this.dir, before, bootstrap);
     }
+    this.#checkDirectory();
     // The logs come first. After a crash in between, the identity has no bootstrap record, and the unused logs
     // are accepted and replaced. In the other order, the directory would look as if it had lost its logs.
     const { logId, shards } = bootstrap;
@@ -377,7 +395,7 @@ export class Identity {
       LogFile.create(shardDirectory(this.dir, shard), { shard, clusterId: logId });
     }
     const record = { ...this.#record, bootstrap, members: bootstrap.members, version: bootstrap.version };
-    writeRecord(this.#path, record);
+    this.#write(record);
     this.#record = record;
   }
 
@@ -388,7 +406,7 @@ export class Identity {
   rebootstrap(bootstrap: BootstrapRecord, members: readonly Member[]): void {
     const { lost: _, ...before } = this.#record;
     const record = { ...before, bootstrap, members };
-    writeRecord(this.#path, record);
+    this.#write(record);
     this.#record = record;
   }
 
@@ -402,7 +420,7 @@ export class Identity {
     try {
       if (readRecord(this.#path)?.incarnation !== this.incarnation) return;
       const record = { ...this.#record, lost: reason };
-      writeRecord(this.#path, record);
+      this.#write(record);
       this.#record = record;
     } catch (error) {
       logBug(error);
@@ -425,9 +443,9 @@ export class Identity {
       if (unlessCorrupt(() => readRecord(this.#path)?.incarnation !== this.incarnation)) return;
       const { dir } = this;
       const ends = shardsOf(bootstrap).map((shard) => readWatermark(shardDirectory(dir, shard)).position);
-      writeRecord(this.#path, { ...this.#record, ends, settledTerms });
+      this.#write({ ...this.#record, ends, settledTerms });
     } catch (error) {
-      if (shortageOf(error) === undefined) throw error;
+      if (shortageOf(error) === undefined && !(error instanceof MovedError)) throw error;
     }
   }
 }

@@ -2,10 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { closeSync, existsSync, readdirSync, readSync, type Stats, statSync, utimesSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { attempt } from '../base/bugs.js';
-import { isSameFile, removeLeftover } from '../platform/files.js';
+import { removeLeftover } from '../platform/files.js';
 import { openPrivateSync } from '../platform/private-files.js';
 import type { EntryId } from '../raft/types.js';
-import { fileError, makeDirectory } from './durable-file.js';
+import { fileError, KnownDirectory, makeDirectory } from './durable-file.js';
 import { NEEDED_FILES, namePattern } from './needed-files.js';
 
 /** A complete and durable snapshot file. */
@@ -82,14 +82,14 @@ function hasTrailer(path: string, size: number): boolean {
  */
 export class SnapshotFiles {
   readonly #dir: string;
-  readonly #dirStats: Stats;
+  readonly #directory: KnownDirectory;
   #drafts = 0;
   /** The snapshot file as it was when this process wrote, verified or first saw it stamped as intact. */
   #known: { readonly path: string; readonly stats: Stats } | undefined;
 
   private constructor(dir: string) {
     this.#dir = dir;
-    this.#dirStats = statSync(dir);
+    this.#directory = new KnownDirectory(dir);
   }
 
   /**
@@ -113,6 +113,7 @@ export class SnapshotFiles {
 
   /** Returns a path for a new snapshot. Several drafts can be written at the same time. */
   draftPath(entryId: EntryId): string {
+    this.checkDirectory();
     this.#drafts += 1;
     const path = `${this.path(entryId)}.${this.#drafts}.tmp`;
     // A save would follow a symbolic link of this name (rule I8).
@@ -125,9 +126,18 @@ export class SnapshotFiles {
     return snapshotPath(this.#dir, entryId);
   }
 
-  /** False if the directory was moved, deleted or replaced. A repair could then overwrite another store's files. */
+  /** Throws if the directory was moved, deleted or replaced. Its paths may then lead to another store's files (rule I8). */
+  checkDirectory(): void {
+    this.#directory.check();
+  }
+
+  /** Whether {@link checkDirectory} succeeds. */
   get isInPlace(): boolean {
-    return attempt(() => isSameFile(statSync(this.#dir), this.#dirStats)) === true;
+    const check = () => {
+      this.checkDirectory();
+      return true;
+    };
+    return attempt(check) === true;
   }
 
   /** Returns why a snapshot may be damaged, without reading its keys. A failed lookup proves nothing (rule S9). */

@@ -22,23 +22,13 @@ import {
 import type { FsyncMode } from '../../src/disk/log-content.js';
 import type { Entry } from '../../src/raft/types.js';
 import { emptyDirectory, loadLog } from './directories.js';
+import { bootstrap } from './records.js';
 
 const boot = 'b1'.repeat(16);
 const nextBoot = 'b2'.repeat(16);
 const options: IdentityOptions = { name: 'a', bootId: boot };
 const open = (dir: string, fields: Partial<IdentityOptions> = {}): Identity =>
   Identity.open(dir, { ...options, ...fields });
-
-const bootstrap: BootstrapRecord = {
-  clusterId: 'c1'.repeat(16),
-  logId: 'c1'.repeat(16),
-  version: 1,
-  hashSecret: 'a5'.repeat(16),
-  limits: { listMaxListpackSize: -2 },
-  members: ['a', 'b', 'c'].map((name, i) => ({ id: i + 1, name, address: `${name}:1` })),
-  shards: 3,
-  timers: { heartbeatMs: 50, leaseMs: 500, electionTimeoutMs: 600, stepDownMs: 600, drift: 0.1 },
-};
 
 function bootstrapped(record = bootstrap): string {
   const dir = emptyDirectory();

@@ -1,4 +1,5 @@
-/** Log records for tests. */
+/** Records for tests. */
+import type { BootstrapRecord } from '../../src/disk/identity.js';
 import type { LogRecord } from '../../src/disk/log-content.js';
 
 /** Returns the record of an entry. */
@@ -13,3 +14,15 @@ export const vote = (term: number, candidate: number): LogRecord => ({
   type: 'hardState',
   hardState: { term, vote: candidate },
 });
+
+/** A cluster of three members and three shards. */
+export const bootstrap: BootstrapRecord = {
+  clusterId: 'c1'.repeat(16),
+  logId: 'c1'.repeat(16),
+  version: 1,
+  hashSecret: 'a5'.repeat(16),
+  limits: { listMaxListpackSize: -2 },
+  members: ['a', 'b', 'c'].map((name, i) => ({ id: i + 1, name, address: `${name}:1` })),
+  shards: 3,
+  timers: { heartbeatMs: 50, leaseMs: 500, electionTimeoutMs: 600, stepDownMs: 600, drift: 0.1 },
+};

@@ -18,7 +18,7 @@ use super::{Id, Location, Position, Recovered, Watermark, read_watermark};
 use crate::log::{EntryId, Index, Reads, Record};
 use crate::platform;
 use background::{Background, Rollover};
-use inspection::Inspection;
+use inspection::{Inspection, check_in_place};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
@@ -113,7 +113,7 @@ impl LogFile {
                     .try_for_each(|path| remove_leftover(path))?;
             }
             if let Some(sequence) = repairs.lost_segment {
-                remove_files(&log.location.dir, &log.file, &[sequence])?;
+                log.remove_files(&[sequence])?;
             }
             // The last run may have stopped between the rename of a new segment and the sync of the directory. A power
             // failure would then remove the segment with all later writes.
@@ -195,7 +195,11 @@ impl LogFile {
     /// entry of the snapshot, the same record removes all entries (rule S3). Durable after [`LogFile::sync`].
     pub fn set_base(&mut self, device: &mut dyn Device, entry_id: EntryId) -> Result<()> {
         let keeps_log = self.tail.state.contains(entry_id);
-        self.attempt(|log| log.write_block(device, &[Change::Snapshot { entry_id, keeps_log }]))
+        self.attempt(|log| {
+            // The driver removes all other snapshots next. If `rsync` has replaced our files, the new log needs one of them.
+            check_in_place(&log.file, log.watermark.file())?;
+            log.write_block(device, &[Change::Snapshot { entry_id, keeps_log }])
+        })
     }
 
     /// Nothing moves until the whole block is written. While a write waits for disk space, the previous blocks are synced,
@@ -230,6 +234,14 @@ impl LogFile {
     }
 
     fn start_segment(&mut self, device: &mut dyn Device) -> Result<()> {
+        if !self.options.is_unsynced {
+            // The new header records where this segment ends. With `always`, recovery accepts an incomplete write only in
+            // the last segment, so this one must be durable before the next one exists.
+            self.sync(device)?;
+        }
+        // In a directory that has replaced ours, the new segment could overwrite one of another store. Each later check
+        // would then find the new segment in place, and succeed.
+        check_in_place(&self.file, self.watermark.file())?;
         let (header, key, end) = Header::encode(&self.location, &self.tail.state, self.tail.end);
         if self.options.is_unsynced {
             // While the last rollover was unsynced, an attempt to write the next block here may have met a full disk.
@@ -243,9 +255,6 @@ impl LogFile {
             let previous = std::mem::replace(&mut self.file, file.into());
             self.background.rollover = Some(Rollover { previous, folder });
         } else {
-            // The new header records where this segment ends. With `always`, recovery accepts an incomplete write only in
-            // the last segment, so this one must be durable before the next one exists.
-            self.sync(device)?;
             self.file = create_segment(device, &self.location.dir, end.sequence, &header)?.into();
             self.synced = end;
         }
@@ -348,9 +357,13 @@ impl LogFile {
         // but lost the newest base or watermark, the log would be refused as damaged. So both are synced first.
         self.sync(device)?;
         self.sync_watermark(device)?;
-        remove_files(&self.location.dir, &self.file, &obsolete)?;
+        self.remove_files(&obsolete)?;
         self.tail.forget_segments(obsolete.len());
         Ok(())
+    }
+
+    fn remove_files(&self, sequences: &[u64]) -> Result<()> {
+        remove_files(&self.location.dir, &self.file, self.watermark.file(), sequences)
     }
 
     /// Returns the sequence numbers of the oldest segments that have no entry after `up_to`, and end before `kept`.
@@ -366,15 +379,15 @@ impl LogFile {
             return Ok(());
         }
         self.failure = None;
-        self.check_directory()?;
         self.sync(device)?;
+        self.check_directory()?;
         self.attempt(|log| log.watermark.restore(&log.location.dir))?;
         // All writes are durable now. Without the boot id, a later reboot does not count as a loss.
         self.attempt(|log| log.store_watermark(device, None))?;
         // If a pending compaction fails here, the next run removes its files.
         let pending = self.background.compact_to.take();
         let obsolete = pending.map_or_else(Vec::new, |up_to| self.obsolete(up_to, self.synced));
-        drop(remove_files(&self.location.dir, &self.file, &obsolete));
+        drop(self.remove_files(&obsolete));
         Ok(())
     }
 
@@ -394,11 +407,14 @@ impl LogFile {
     }
 }
 
-/// Removes segments durably. `file` is any open file in `dir`. An attempt that met a shortage may have removed some of them.
-fn remove_files(dir: &Path, file: &OpenFile, sequences: &[u64]) -> Result<()> {
+/// Removes segments durably, unless `dir` was replaced. An attempt that met a shortage may have removed some of them.
+///
+/// `file` and `other` are the two open files of the log. Some systems sync `file` to make the removal durable.
+fn remove_files(dir: &Path, file: &OpenFile, other: &OpenFile, sequences: &[u64]) -> Result<()> {
     if sequences.is_empty() {
         return Ok(());
     }
+    check_in_place(file, other)?;
     let remove = |&sequence: &u64| {
         let path = segment_path(dir, sequence);
         match platform::remove_open_file(&path, &draft_path(dir, sequence)) {

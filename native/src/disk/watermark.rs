@@ -142,22 +142,22 @@ impl WatermarkFile {
         Ok(())
     }
 
-    /// See [`OpenFile::is_in_place`].
-    pub fn is_in_place(&self) -> Result<bool> {
-        self.file.is_in_place()
+    /// The file that this run has locked, which may no longer be at its path.
+    pub fn file(&self) -> &OpenFile {
+        &self.file
     }
 
     /// Whether another program has deleted, replaced or changed the file. A failed lookup or read proves nothing.
     pub fn is_damaged(&self, dir: &Path) -> bool {
         match read_watermark(dir) {
-            Ok(found) => Some(found) != self.written || matches!(self.is_in_place(), Ok(false)),
+            Ok(found) => Some(found) != self.written || matches!(self.file.is_in_place(), Ok(false)),
             Err(error) => matches!(error, Error::Corrupt { .. }),
         }
     }
 
     /// If another program has deleted, replaced or damaged the file, makes the next write start it anew.
     pub fn restore(&mut self, dir: &Path) -> Result<()> {
-        if !self.is_in_place()? {
+        if !self.file.is_in_place()? {
             *self = WatermarkFile::lock(dir, OpenFile::open_or_create(path_in(dir))?)?;
             change_directory(dir, &self.file.file, || Ok(()))?;
         }

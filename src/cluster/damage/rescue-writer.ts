@@ -1,9 +1,11 @@
 /** Writes the memory of a faulted store into its rescue file (rule S11). Runs on the shard worker, while `rescue.ts` waits. */
 
-import { logBug } from '../../base/bugs.js';
+import { attempt, logBug } from '../../base/bugs.js';
 import { storeClosed } from '../../base/errors.js';
 import { messageOf } from '../../base/kinds.js';
 import { delay } from '../../base/wait.js';
+import { movedError } from '../../disk/durable-file.js';
+import { readBootstrap } from '../../disk/identity.js';
 import { endOf, includes, type LogHistory } from '../../disk/log-history.js';
 import type { ShardId } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
@@ -110,6 +112,10 @@ export class RescueWriter {
     const saved = previous?.bootstrap.clusterId === bootstrap.clusterId ? previous.shards : [];
     const snapshots = await Promise.all(own.map((snapshot, shard) => newerOf(dir, snapshot, saved[shard])));
     if (snapshots.every((snapshot, shard) => snapshot !== own[shard])) return;
+    // The directory may have been emptied and filled with another store, which a rescue file would keep from starting
+    // (rule I8). A backup of this store has the same `logId`, even if it predates a recovery.
+    const found = attempt(() => readBootstrap(dir));
+    if (found !== undefined && found.logId !== bootstrap.logId) throw movedError(dir);
     await writeRescue(dir, source.member, snapshots, (bytes) => {
       if (this.#isClosed) throw storeClosed();
       this.progress = { bytes };

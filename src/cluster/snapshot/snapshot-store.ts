@@ -256,15 +256,21 @@ export class SnapshotStore {
    * @param wait - Called when a resource is exhausted. Waits, then resolves to whether to retry. Default: no retry.
    */
   async publish(draft: string, entryId: EntryId, wait = async () => false): Promise<string> {
-    const path = this.#durableFiles.path(entryId);
+    const files = this.#durableFiles;
+    const path = files.path(entryId);
+    const rename = async () => {
+      files.checkDirectory();
+      await this.io.rename(draft, path);
+    };
     stampAsIntact(draft);
-    await retryDuringShortage(() => this.io.rename(draft, path), wait);
+    await retryDuringShortage(rename, wait);
     await retryDuringShortage(() => this.io.syncDirectory(dirname(path)), wait);
     return path;
   }
 
   /** Removes all snapshots except the one at `entryId`, which has just been written or loaded. */
   async keepOnly(entryId: EntryId): Promise<void> {
+    this.files?.checkDirectory();
     this.files?.markIntact(entryId);
     const kept = this.pathOf(entryId);
     for (const { path } of this.files?.list() ?? []) if (path !== kept) await this.io.remove(path);

@@ -9,6 +9,7 @@ import { storeClosed } from '../../base/errors.js';
 import { codeOf, messageOf } from '../../base/kinds.js';
 import { shortageOf } from '../../base/shortage.js';
 import { delay, within } from '../../base/wait.js';
+import { MovedError } from '../../disk/durable-file.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import {
   decodeSnapshotAck,
@@ -666,15 +667,16 @@ export class Snapshots {
   }
 
   /**
-   * Tracks `work`, and reports its failure. Errors other than a bug or `FAULTED` only start a backoff, because the log is
-   * still complete: the disk may have room for the log but not for a snapshot.
+   * Tracks `work`, and reports its failure. An error that a retry may cure only starts a backoff, because the log is still
+   * complete: the disk may have room for the log but not for a snapshot.
    */
   protected runReporting(work: Promise<void>): void {
     this.#track(work);
     work.catch((error: unknown) => {
       if (this.#closed) return logBug(error);
       const message = `a snapshot of shard ${this.#deps.shard}: ${messageOf(error)}`;
-      if (isBug(error) || codeOf(error) === 'FAULTED') this.#deps.fault({ ...failureOf(error), message });
+      const isPermanent = isBug(error) || codeOf(error) === 'FAULTED' || error instanceof MovedError;
+      if (isPermanent) this.#deps.fault({ ...failureOf(error), message });
       else {
         this.#deps.driver.raft.debug?.(
           `takes no snapshot for ${this.#retryMs} ms: the last one has failed: ${messageOf(error)}`,

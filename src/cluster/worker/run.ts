@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { digestOf } from '../../base/digest.js';
 import { queueMicrotask } from '../../base/timers.js';
+import { KnownDirectory } from '../../disk/durable-file.js';
 import { type BootstrapRecord, Identity } from '../../disk/identity.js';
 import type { SiblingRequest } from '../../engine/engine.js';
 import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.js';
@@ -88,6 +89,8 @@ export class Run {
   readonly #kept: readonly KeptShard[] | undefined;
   readonly #lastRun: Omit<Bootstrapped, 'type' | 'bootstrap' | 'self'>;
   servedTime: ReturnType<WorkerPlatform['servedTime']> | undefined;
+  /** The directory that has lost data. An operator may swap in a backup while this process waits for its peers. */
+  #damagedDirectory: KnownDirectory | undefined;
 
   /** @param inherited - The shards of this process's previous run, and the identity that a promotion has opened. */
   constructor(
@@ -125,8 +128,11 @@ export class Run {
   }
 
   #openIdentity(): Identity | undefined {
+    const { settings, lostData } = this.setup;
     try {
-      return this.setup.lostData ? undefined : this.platform.openIdentity(this.setup.settings);
+      if (!lostData) return this.platform.openIdentity(settings);
+      if (settings.dir !== undefined) this.#damagedDirectory = new KnownDirectory(settings.dir);
+      return undefined;
     } catch (error) {
       // Catch-all: this faults the store. `fail` needs the worker, which does not exist yet.
       this.hasEnded = true;
@@ -298,6 +304,7 @@ export class Run {
     const { dir, givenTimers } = this.setup.settings;
     checkTimers(bootstrap, givenTimers);
     if (dir !== undefined && this.setup.lostData) {
+      this.#damagedDirectory?.check();
       const nowMs = this.platform.clock.wall();
       const { identity, lostPath } = Identity.replace(dir, { name, incarnation, bootstrap, nowMs });
       this.#useIdentity(identity);

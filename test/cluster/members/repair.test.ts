@@ -1,5 +1,5 @@
 /** Members with damaged or incomplete directories copy the data from the others (rule C10). */
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store, type StoreEvents } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
@@ -74,6 +74,24 @@ test('a member with damaged files copies the data, votes again, and keeps its ol
     expect(fault).not.toHaveBeenCalled();
     expect([store.local.get('damage'), store.local.strlen('k59')]).toEqual([damage, 1_000]);
   }
+});
+
+test('a member does not repair a backup that has replaced its directory while it waited for its peers', async () => {
+  await using cluster = await TestCluster.open({ durable: true });
+  for (const name of ['a', 'b']) await cluster.stop(name);
+  const dir = cluster.dir('a');
+  cpSync(dir, `${dir}-backup`, { recursive: true });
+  rmSync(join(dir, 'shard-0'), { recursive: true });
+  const peer = vi.fn();
+  const outcome = open({ ...cluster.options('a'), on: { peer } }).catch((error) => error);
+  // a connects to c only after it has found the damage. The repair needs b too.
+  await vi.waitFor(() => expect(peer).toHaveBeenCalled(), 60_000);
+  renameSync(dir, `${dir}-damaged`);
+  renameSync(`${dir}-backup`, dir);
+  const before = filesOf(dir);
+  await cluster.start('b');
+  expect(await outcome).toMatchObject({ code: 'IO', message: expect.stringContaining('moved or replaced') });
+  expect(filesOf(dir)).toEqual(before);
 });
 
 describe('without a majority that has its data', () => {

@@ -177,6 +177,23 @@ describe('a rescue file', () => {
     await expectKeys({ dir });
   });
 
+  test('is not saved among the files of another store', async () => {
+    await using workers = new Workers();
+    const { dir } = workers;
+    {
+      await using other = await open({ dir: `${dir}-other` });
+      await fill(other, 'other');
+    }
+    const store = await open({ dir });
+    await fill(store);
+    const fault = faultOf(store);
+    for (const name of readdirSync(dir)) rmSync(join(dir, name), { recursive: true });
+    cpSync(`${dir}-other`, dir, { recursive: true });
+    expect((await fault).message).toContain('was removed, moved or replaced');
+    await store.close();
+    await expectKeys({ dir }, 'other');
+  });
+
   test('is saved by a standby that closes as the active process dies', async () => {
     await using workers = new Workers();
     const active = await workers.start();

@@ -14,6 +14,7 @@ import { OutgoingTransfer } from '../../../src/cluster/snapshot/outgoing-transfe
 import type { SnapshotsDeps } from '../../../src/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../../src/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../../src/cluster/snapshot/snapshots.js';
+import { movedError } from '../../../src/disk/durable-file.js';
 import { SnapshotFiles } from '../../../src/disk/snapshot-files.js';
 import { FrameKind, frameHeaderBytes } from '../../../src/net/codec/frame.js';
 import {
@@ -368,6 +369,12 @@ describe('a bug faults the store, and is not retried', () => {
 });
 
 describe('snapshots', () => {
+  it('fault the store if its directory was replaced, because every retry would fail', async () => {
+    const { snapshots, faults } = setUp({ logBytes: 1_000, diskError: movedError(dir) });
+    snapshots.tick();
+    await expect.poll(() => faults).toMatchObject([{ code: 'IO', isMoved: true }]);
+  });
+
   it('are not loaded while the state they replace is being snapshotted', async () => {
     const { snapshots, events, saving, loading, offer, chunk, acks } = setUp({ logBytes: 1_000 });
     snapshots.tick();

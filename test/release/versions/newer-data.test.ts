@@ -12,7 +12,7 @@ import { native } from '../../../dist/native/addon.js';
 import { run } from '../../cli/run-cli.js';
 import { forge, START_MS, TIMELINE } from '../../cluster/archive/forged.js';
 import { temporaryDirectory } from '../../support/cluster.js';
-import { filesOf } from './files.js';
+import { filesOf } from '../../support/files.js';
 
 const NEWER = native.clusterVersions.newest + 1;
 

@@ -4,9 +4,9 @@ import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '../../cli/run-cli.js';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { filesOf } from '../../support/files.js';
 import { PeerProcess } from '../../support/processes.js';
 import { type Builds, createBuilds } from './builds.js';
-import { filesOf } from './files.js';
 import { roll } from './rolling.js';
 
 const packages = temporaryDirectory();

@@ -3,6 +3,7 @@ import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type HoldfastError, open } from 'holdfast';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { ONE_SNAPSHOT, SOON } from '../../cluster/sharing/workers.js';
 import { has } from '../../support/capabilities.js';
 import { temporaryDirectory } from '../../support/cluster.js';
 import { PeerProcess } from '../../support/processes.js';
@@ -40,6 +41,31 @@ describe("an open store's directory", () => {
     expect(error.message).toContain(dir);
     await expect(store.set('k', 'w')).rejects.toMatchObject({ code: 'IO' });
     await store.close();
+  });
+
+  test('is swapped for another just before a snapshot is due: both keep their data', async () => {
+    const [dir, other] = [join(directory.path, 'store'), join(directory.path, 'other')];
+    const options = { snapshotLogBytes: ONE_SNAPSHOT.logBytes };
+    const value = 'x'.repeat(ONE_SNAPSHOT.valueBytes);
+    const restored = await open({ ...options, dir: other });
+    await restored.set('restored', value);
+    const snapshotIndex = async () => (await restored.status()).shards[0]?.snapshotIndex;
+    await expect.poll(snapshotIndex, SOON).toBeGreaterThan(0);
+    await restored.close();
+
+    const store = await open({ ...options, dir });
+    await store.set('old', 'v');
+    const fault = new Promise<HoldfastError>((resolve) => store.on('fault', resolve));
+    renameSync(dir, `${dir}-moved`);
+    renameSync(other, dir);
+    // The periodic check may come first.
+    await store.set('large', value).catch((error) => expect(error).toMatchObject({ code: 'IO' }));
+    expect((await fault).message).toContain('was removed, moved or replaced');
+    await store.close();
+
+    await using replacement = await open({ dir });
+    await using moved = await open({ dir: `${dir}-moved` });
+    expect([await replacement.get('restored'), await moved.get('old')]).toEqual([value, 'v']);
   });
 });
 

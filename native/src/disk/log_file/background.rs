@@ -173,10 +173,10 @@ impl LogFile {
             return Ok(None);
         }
         let (dir, segments) = (self.location.dir.clone(), obsolete.len());
-        let watermark = self.watermark.begin_sync();
+        let (watermark, segment) = (self.watermark.begin_sync(), self.file.clone());
         let task = Task::new(move |device| {
             watermark.sync(device)?;
-            remove_files(&dir, &watermark, &obsolete)
+            remove_files(&dir, &watermark, &segment, &obsolete)
         });
         self.background.cleanup = Some(Cleanup {
             task: task.clone(),

@@ -125,14 +125,11 @@ impl LogFile {
     }
 
     /// Fails if the directory was moved, replaced or emptied. Writes to the open files would still be acknowledged, but the
-    /// next start would not find them. If either file is in place, the directory is ours, and has only lost the other one.
+    /// next start would not find them.
     pub(super) fn check_directory(&mut self) -> Result<()> {
         self.attempt(|log| {
-            let is_ours = || Ok(log.watermark.is_in_place()? || log.file.is_in_place()?);
-            let error: Error = match is_ours() {
-                Ok(true) => return Ok(()),
-                Ok(false) => Error::Moved(log.file.path.clone()),
-                Err(error) => error,
+            let Err(error) = check_in_place(&log.file, log.watermark.file()) else {
+                return Ok(());
             };
             // A shortage proves nothing about the files, and the next check follows in a second.
             if error.shortage().is_some() {
@@ -259,7 +256,6 @@ impl LogFile {
         if self.tail.damaged_sequence() != self.tail.end.sequence || self.background.rollover.is_some() {
             return Ok(());
         }
-        self.check_directory()?;
         let mut result = self.start_segment(device);
         // Retry immediately, or the next write would take the freed space for a file that no start can find.
         if matches!(&result, Err(error) if error.shortage() == Some(Shortage::Space))
@@ -280,6 +276,14 @@ impl LogFile {
             && matches!(crate::platform::is_deleted(&self.file.file), Ok(true))
             && self.file.truncate(0).is_ok()
     }
+}
+
+/// Fails unless one of the two open files of a log is in place. The directory is then ours, even if it has lost the other one.
+pub(super) fn check_in_place(file: &OpenFile, other: &OpenFile) -> Result<()> {
+    if other.is_in_place()? || file.is_in_place()? {
+        return Ok(());
+    }
+    Err(Error::Moved(file.path.clone()))
 }
 
 /// A `chown`, a virus scanner or a shortage can make an intact file unreadable.

@@ -5,7 +5,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import { temporaryDirectory } from '../../../support/cluster.js';
-import { filesOf } from '../files.js';
+import { filesOf } from '../../../support/files.js';
 import { type FrameSample, recordFrames } from './frames.js';
 import { JSON_FORMATS, type JsonSample, recordJson } from './json.js';
 import { linesOf, readTypes } from './json-types.js';
