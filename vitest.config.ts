@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { defaultExclude, defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
-import { IS_LONG } from './test/support/effort.js';
+import { IS_LONG } from './test/support/effort.ts';
 
 /**
  * `npm test`: the code that everything else depends on. These files take about a minute together on two cores, and need

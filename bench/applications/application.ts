@@ -1,5 +1,5 @@
 /** The interface for benchmark applications. The same code runs in every process, against every system. */
-import type { Client, DataTypes } from '../systems/clients/client.js';
+import type { Client, DataTypes } from '../systems/clients/client.ts';
 
 /** Named counters for one process. After a run, the totals across processes are checked against the data. */
 export type Tally = Record<string, number>;

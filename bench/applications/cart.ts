@@ -1,6 +1,6 @@
 /** Shops with carts and a stock. A script turns a cart into an order, so that no product is oversold. */
-import { type Application, dataTypesOf, expectEqual, type Tally } from './application.js';
-import { randomFor, skewed } from './data.js';
+import { type Application, dataTypesOf, expectEqual, type Tally } from './application.ts';
+import { randomFor, skewed } from './data.ts';
 
 const SHOPS = 6;
 const PRODUCTS = 50;

@@ -1,6 +1,6 @@
 /** Keys, values and random choices of the applications. They are the same for each system. */
-import { SeededRandom } from '../../test/support/random.js';
-import type { Place } from './application.js';
+import { SeededRandom } from '../../test/support/random.ts';
+import type { Place } from './application.ts';
 
 /** YCSB's skew. With 20,000 keys, the hottest key gets 9% of requests. */
 const ZIPF_EXPONENT = 0.99;

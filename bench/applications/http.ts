@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { Listener } from './application.js';
+import type { Listener } from './application.ts';
 
 /** Serves HTTP on a free port. */
 export async function serveHttp(handle: RequestListener): Promise<Listener> {

@@ -1,10 +1,10 @@
 /** All applications, by the names with which a question starts them in a process. */
-import type { Application } from './application.js';
-import { cart } from './cart.js';
-import { leaderboard } from './leaderboard.js';
-import { push } from './push.js';
-import { awaitedJobs, jobQueue } from './queue.js';
-import { gets, mostlyReads } from './reads.js';
+import type { Application } from './application.ts';
+import { cart } from './cart.ts';
+import { leaderboard } from './leaderboard.ts';
+import { push } from './push.ts';
+import { awaitedJobs, jobQueue } from './queue.ts';
+import { gets, mostlyReads } from './reads.ts';
 import {
   counterReads,
   counterWrites,
@@ -13,9 +13,9 @@ import {
   sessionReads,
   sessionUpdates,
   webRequests,
-} from './web.js';
-import { mixedWrites, sets } from './writes.js';
-import { ycsb } from './ycsb.js';
+} from './web.ts';
+import { mixedWrites, sets } from './writes.ts';
+import { ycsb } from './ycsb.ts';
 
 /** The applications by name. */
 export const APPLICATIONS = {

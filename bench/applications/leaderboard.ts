@@ -1,6 +1,6 @@
 /** The leaderboard of a game in a sorted set. */
-import { type Application, dataTypesOf, expectEqual } from './application.js';
-import { fill, randomFor, skewed } from './data.js';
+import { type Application, dataTypesOf, expectEqual } from './application.ts';
+import { fill, randomFor, skewed } from './data.ts';
 
 const KEY = 'leaderboard';
 const PLAYERS = 20_000;

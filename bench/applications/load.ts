@@ -3,8 +3,8 @@
  * own event loop callback. Issuing requests from a single loop would batch them unrealistically.
  */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import type { SeededRandom } from '../../test/support/random.js';
-import { fraction } from './data.js';
+import type { SeededRandom } from '../../test/support/random.ts';
+import { fraction } from './data.ts';
 
 /**
  * Node.js timers have 1 ms resolution, far longer than an in-memory read. A request may therefore start up to

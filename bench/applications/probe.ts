@@ -3,11 +3,11 @@
  */
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client } from '../systems/clients/client.js';
-import type { Place } from './application.js';
-import { randomFor } from './data.js';
-import { FAULT_TAG, type JournalEntry } from './journal.js';
-import { clockMs, follow } from './load.js';
+import type { Client } from '../systems/clients/client.ts';
+import type { Place } from './application.ts';
+import { randomFor } from './data.ts';
+import { FAULT_TAG, type JournalEntry } from './journal.ts';
+import { clockMs, follow } from './load.ts';
 
 /** Each process starts a write and a read this often. It is also the shortest pause that can be measured. */
 export const STEP_MS = 10;

@@ -1,15 +1,15 @@
 /** The entry point of an application process. A question controls it through these functions. */
-import { SeededRandom } from '../../test/support/random.js';
-import { serve } from '../../test/support/script.js';
-import { LoopWatch, longestDelayMs } from '../harness/loop-watch.js';
-import type { Client, Connection } from '../systems/clients/client.js';
-import { connect } from '../systems/clients/connect.js';
-import type { Application, Instance, Listener, Place, Tally } from './application.js';
-import { APPLICATIONS, type ApplicationName } from './index.js';
-import { clockMs, type Load, runLoad } from './load.js';
-import { Probe } from './probe.js';
-import { fillAndEmpty } from './queue.js';
-import { type Api, type OperationName, SlowOperations } from './slow-operations.js';
+import { SeededRandom } from '../../test/support/random.ts';
+import { serve } from '../../test/support/script.ts';
+import { LoopWatch, longestDelayMs } from '../harness/loop-watch.ts';
+import type { Client, Connection } from '../systems/clients/client.ts';
+import { connect } from '../systems/clients/connect.ts';
+import type { Application, Instance, Listener, Place, Tally } from './application.ts';
+import { APPLICATIONS, type ApplicationName } from './index.ts';
+import { clockMs, type Load, runLoad } from './load.ts';
+import { Probe } from './probe.ts';
+import { fillAndEmpty } from './queue.ts';
+import { type Api, type OperationName, SlowOperations } from './slow-operations.ts';
 
 /** The number of keys that are read at a time after a fault. */
 const READS_AT_A_TIME = 100;

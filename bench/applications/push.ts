@@ -1,6 +1,6 @@
 /** Message push: each request publishes a message, which each process receives for the users connected to it. */
-import { type Application, dataTypesOf, expectEqual } from './application.js';
-import { clockMs } from './load.js';
+import { type Application, dataTypesOf, expectEqual } from './application.ts';
+import { clockMs } from './load.ts';
 
 const CHANNEL = 'messages';
 const TEXT = 'x'.repeat(100);

@@ -1,8 +1,8 @@
 /** A BullMQ job queue. The jobs are no-ops, so only queue overhead is measured. */
 import { EventEmitter } from 'node:events';
-import type { Client } from '../systems/clients/client.js';
-import { type Application, dataTypesOf, expectEqual } from './application.js';
-import { atFullSpeed, clockMs } from './load.js';
+import type { Client } from '../systems/clients/client.ts';
+import { type Application, dataTypesOf, expectEqual } from './application.ts';
+import { atFullSpeed, clockMs } from './load.ts';
 
 /** The number of jobs that a worker runs at a time. */
 export const JOBS_AT_A_TIME = 64;

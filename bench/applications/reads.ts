@@ -1,7 +1,7 @@
 /** Applications that read. */
-import type { Client } from '../systems/clients/client.js';
-import type { Application } from './application.js';
-import { checkValue, fill, randomFor, skewed, valueFor } from './data.js';
+import type { Client } from '../systems/clients/client.ts';
+import type { Application } from './application.ts';
+import { checkValue, fill, randomFor, skewed, valueFor } from './data.ts';
 
 const KEYS = 20_000;
 const VALUE_BYTES = 100;

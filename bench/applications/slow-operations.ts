@@ -1,10 +1,10 @@
 /** An HTTP server that reads from a large store, and operations whose duration grows with that store. */
 import type { Store } from 'holdfast';
 import type { Redis } from 'ioredis';
-import type { Client } from '../systems/clients/client.js';
-import { dataTypesOf, expectEqual, type Listener } from './application.js';
-import { checkValue, fill, valueFor } from './data.js';
-import { listen } from './http.js';
+import type { Client } from '../systems/clients/client.ts';
+import { dataTypesOf, expectEqual, type Listener } from './application.ts';
+import { checkValue, fill, valueFor } from './data.ts';
+import { listen } from './http.ts';
 
 const VALUE_BYTES = 100;
 const SCAN_COUNT = 1_000;

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { Agent, get } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { Redis } from 'ioredis';
-import type { Client } from '../systems/clients/client.js';
+import type { Client } from '../systems/clients/client.ts';
 import {
   type Application,
   dataTypesOf,
@@ -16,9 +16,9 @@ import {
   type Listener,
   type Place,
   type Tally,
-} from './application.js';
-import { checkValue, fill, randomFor, valueFor } from './data.js';
-import { serveHttp } from './http.js';
+} from './application.ts';
+import { checkValue, fill, randomFor, valueFor } from './data.ts';
+import { serveHttp } from './http.ts';
 
 declare module 'express-session' {
   interface SessionData {

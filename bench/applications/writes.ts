@@ -1,6 +1,6 @@
 /** Applications that only write. */
-import { type Application, dataTypesOf, expectEqual } from './application.js';
-import { checkValue, randomFor, valueFor } from './data.js';
+import { type Application, dataTypesOf, expectEqual } from './application.ts';
+import { checkValue, randomFor, valueFor } from './data.ts';
 
 const KEYS = 1_000;
 const VALUE_BYTES = 100;

@@ -2,9 +2,9 @@
  * Mixes in the style of the core workloads A to F of YCSB (Cooper et al., SoCC 2010). A record is one string of 1,000
  * bytes, which is read and written as a whole.
  */
-import type { Client, Entry } from '../systems/clients/client.js';
-import type { Application, Instance, Place } from './application.js';
-import { checkValue, fill, randomFor, skewed, valueFor } from './data.js';
+import type { Client, Entry } from '../systems/clients/client.ts';
+import type { Application, Instance, Place } from './application.ts';
+import { checkValue, fill, randomFor, skewed, valueFor } from './data.ts';
 
 const RECORDS = 10_000;
 const RECORD_BYTES = 1_000;

@@ -1,6 +1,6 @@
 /** The calls for which two builds are compared. */
 import type { Keyspace } from 'holdfast';
-import { drawIndices } from '../questions/process/data.js';
+import { drawIndices } from '../questions/process/data.ts';
 
 /** Calls by name. The argument is the index of the call. */
 export type Calls = Readonly<Record<string, (i: number) => unknown>>;

@@ -9,8 +9,8 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Keyspace } from 'holdfast';
-import { median } from '../harness/statistics.js';
-import type { Calls } from './calls.js';
+import { median } from '../harness/statistics.ts';
+import type { Calls } from './calls.ts';
 
 const TURNS = 400;
 const UNTIMED_TURNS = 60;
@@ -30,7 +30,7 @@ export function entryOf(checkout: string): URL {
  */
 async function callsOf(checkout: string, copy: string): Promise<Calls> {
   const build: { Keyspace: new () => Keyspace } = await import(entryOf(checkout).href);
-  const calls: typeof import('./calls.js') = await import(`./calls.ts?copy=${copy}`);
+  const calls: typeof import('./calls.ts') = await import(`./calls.ts?copy=${copy}`);
   return calls.callsOn(new build.Keyspace());
 }
 

@@ -1,7 +1,7 @@
 /** Records when, and for how long, this thread's event loop was blocked. */
 import { PerformanceObserver } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Point } from './result.js';
+import type { Point } from './result.ts';
 
 const TICK_MS = 1;
 /** The length of the windows for which the longest delay is kept. */

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, statfsSync } from 'node:fs';
 import { availableParallelism, cpus, loadavg, release, tmpdir, totalmem, type } from 'node:os';
-import type { Machine } from './result.js';
+import type { Machine } from './result.ts';
 
 const ROOT = new URL('../../', import.meta.url);
 const TMPFS_MAGIC = 0x01021994;

@@ -1,6 +1,6 @@
 /** Shows progress on stderr. Results go to stdout, so they can be redirected separately. */
 import { createLogUpdate } from 'log-update';
-import { formatDuration } from '../report/format.js';
+import { formatDuration } from '../report/format.ts';
 
 const BAR_WIDTH = 30;
 /** Redraw rarely, because drawing competes with the benchmark for CPU. */

@@ -3,9 +3,9 @@
  * build, and the text of each `--only`.
  */
 import { spawn } from 'node:child_process';
-import { withDependencies } from '../builds/dependencies.js';
-import type { Context, Question } from './question.js';
-import type { Figure, Gap, Size } from './result.js';
+import { withDependencies } from '../builds/dependencies.ts';
+import type { Context, Question } from './question.ts';
+import type { Figure, Gap, Size } from './result.ts';
 
 /** A message to the harness. `end` is the last one. */
 export type QuestionEvent =

@@ -6,7 +6,7 @@
  * freely, as long as they are not `detached` and don't daemonize. It only has to stop those that would
  * disturb its next measurement. `processes.ts` starts TypeScript files.
  */
-import type { Figure, Size } from './result.js';
+import type { Figure, Size } from './result.ts';
 
 /** What the harness provides to a running question. */
 export interface Context {

@@ -3,11 +3,11 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { kill } from '../../test/support/program.js';
-import { forkScript } from '../../test/support/script.js';
-import type { Question } from './question.js';
-import type { QuestionEvent } from './question-process.js';
-import type { Answer, Figure, Gap, Point, Size } from './result.js';
+import { kill } from '../../test/support/program.ts';
+import { forkScript } from '../../test/support/script.ts';
+import type { Question } from './question.ts';
+import type { QuestionEvent } from './question-process.ts';
+import type { Answer, Figure, Gap, Point, Size } from './result.ts';
 
 /** The time between the abort of `Context.signal` and the kill of the process group. */
 const GRACE_MS = 500;

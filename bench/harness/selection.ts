@@ -1,6 +1,6 @@
 /** Which questions a run asks, and how long they should take. */
-import type { Question } from './question.js';
-import type { Size } from './result.js';
+import type { Question } from './question.ts';
+import type { Size } from './result.ts';
 
 /**
  * Returns the named questions, or all questions for `size` if `names` is empty. A name also matches as a

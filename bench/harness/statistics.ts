@@ -1,5 +1,5 @@
 /** Quantiles of several values. */
-import type { Quantity } from './result.js';
+import type { Quantity } from './result.ts';
 
 /** The median and the quartiles. */
 export interface Quartiles {

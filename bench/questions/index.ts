@@ -1,12 +1,12 @@
 /** All questions of the suite. */
-import type { Question } from '../harness/question.js';
-import { clusterQuestions } from './cluster/index.js';
-import { commandGrowth } from './commands/index.js';
-import { consoleQuestions } from './console/index.js';
-import { processQuestions } from './process/index.js';
-import { resharding } from './resharding/index.js';
-import { sizeQuestions } from './size/index.js';
-import { testStores } from './test-stores.js';
+import type { Question } from '../harness/question.ts';
+import { clusterQuestions } from './cluster/index.ts';
+import { commandGrowth } from './commands/index.ts';
+import { consoleQuestions } from './console/index.ts';
+import { processQuestions } from './process/index.ts';
+import { resharding } from './resharding/index.ts';
+import { sizeQuestions } from './size/index.ts';
+import { testStores } from './test-stores.ts';
 
 /** In the order of the report. */
 export const questions: readonly Question[] = [

@@ -2,11 +2,11 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { holdfastVersion } from '../harness/machine.js';
-import type { Question } from '../harness/question.js';
-import type { Size } from '../harness/result.js';
-import { cost, table } from './cluster/figures.js';
-import { counted } from './process/measuring.js';
+import { holdfastVersion } from '../harness/machine.ts';
+import type { Question } from '../harness/question.ts';
+import type { Size } from '../harness/result.ts';
+import { cost, table } from './cluster/figures.ts';
+import { counted } from './process/measuring.ts';
 
 const PROGRAM = fileURLToPath(new URL('../../test/testing/programs/many-stores.mjs', import.meta.url));
 const STORES: Readonly<Record<Size, number>> = { tiny: 10, quick: 1_000, default: 10_000, full: 10_000 };

@@ -1,7 +1,7 @@
 /** Compares two runs with each other, and holdfast with its rivals within a run. */
-import type { Bar, Bars, Figure, Quantity, Result } from '../harness/result.js';
-import { median } from '../harness/statistics.js';
-import { byGroup, formatNumber } from './format.js';
+import type { Bar, Bars, Figure, Quantity, Result } from '../harness/result.ts';
+import { median } from '../harness/statistics.ts';
+import { byGroup, formatNumber } from './format.ts';
 
 /**
  * Two series of this length from the same distribution are disjoint in 1 of 10 cases, and in 1 of 126 with five

@@ -1,7 +1,7 @@
 /** The conclusion of a result in words. Every verdict is computed from the samples, so a loss cannot be left out. */
-import type { Answer, Result, Table } from '../harness/result.js';
-import { LEVEL, type Standing, standingsIn, type Verdict } from './comparison.js';
-import { byGroup, formatFactor, formatNumber } from './format.js';
+import type { Answer, Result, Table } from '../harness/result.ts';
+import { LEVEL, type Standing, standingsIn, type Verdict } from './comparison.ts';
+import { byGroup, formatFactor, formatNumber } from './format.ts';
 
 const LIST = new Intl.ListFormat('en');
 

@@ -1,6 +1,6 @@
 /** Renders a result as an HTML page. */
-import type { Answer, Bar, Bars, Curves, Figure, Gap, Result, System, Table } from '../harness/result.js';
-import { median } from '../harness/statistics.js';
+import type { Answer, Bar, Bars, Curves, Figure, Gap, Result, System, Table } from '../harness/result.ts';
+import { median } from '../harness/statistics.ts';
 import {
   byFigure,
   CHANGE_HEADS,
@@ -9,14 +9,14 @@ import {
   describeComparison,
   LEVEL,
   type Standing,
-} from './comparison.js';
-import { answersByOutcome, conclusionOf, verdictOn } from './conclusion.js';
-import { drawFigure } from './figures.js';
-import { formatDuration, formatNumber } from './format.js';
-import { comparedIn, describeAdvantage, drawOverview, OVERVIEW_TITLE } from './overview.js';
-import { type Content, callout, card, facts, folded, html, page, type Section, table } from './page.js';
-import { colourOf, inline } from './plot.js';
-import { circumstancesOf, numbersOf, systemsIn, warningsOf } from './summary.js';
+} from './comparison.ts';
+import { answersByOutcome, conclusionOf, verdictOn } from './conclusion.ts';
+import { drawFigure } from './figures.ts';
+import { formatDuration, formatNumber } from './format.ts';
+import { comparedIn, describeAdvantage, drawOverview, OVERVIEW_TITLE } from './overview.ts';
+import { type Content, callout, card, facts, folded, html, page, type Section, table } from './page.ts';
+import { colourOf, inline } from './plot.ts';
+import { circumstancesOf, numbersOf, systemsIn, warningsOf } from './summary.ts';
 
 const nameOf = ({ name }: System): Content =>
   html`<span class="system"><span class="swatch" style="background:${colourOf(name)}"></span>${name}</span>`;

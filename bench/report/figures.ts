@@ -1,10 +1,10 @@
 /** Bar charts, curves and timelines. Each lists its systems and how durable their acknowledged writes are. */
 import * as Plot from '@observablehq/plot';
-import type { Bar, Bars, Curve, Curves, Lane, Point, Quantity, System, Timeline } from '../harness/result.js';
-import { median, worstOf } from '../harness/statistics.js';
-import { byGroup, describeQuantity, formatNumber, formatTick, nameWithUnit } from './format.js';
-import { html } from './page.js';
-import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, WIDTH, widthOf } from './plot.js';
+import type { Bar, Bars, Curve, Curves, Lane, Point, Quantity, System, Timeline } from '../harness/result.ts';
+import { median, worstOf } from '../harness/statistics.ts';
+import { byGroup, describeQuantity, formatNumber, formatTick, nameWithUnit } from './format.ts';
+import { html } from './page.ts';
+import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, WIDTH, widthOf } from './plot.ts';
 
 const ROW_HEIGHT = 23;
 const AXIS_HEIGHT = 26;

@@ -1,7 +1,7 @@
 /** The files of a report: `result.json`, `index.html`, `overview.svg`, and `QUESTION-FIGURE.svg` for each plot. */
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Result } from '../harness/result.js';
+import type { Result } from '../harness/result.ts';
 
 const RESULT = 'result.json';
 
@@ -14,10 +14,10 @@ export function writeResult(directory: string, result: Result): void {
 /** Loads the plotting library on demand, because its hundreds of modules would delay `--help` and `--list`. */
 export async function loadDrawing() {
   return {
-    ...(await import('./document.js')),
-    ...(await import('./figures.js')),
-    ...(await import('./overview.js')),
-    ...(await import('./plot.js')),
+    ...(await import('./document.ts')),
+    ...(await import('./figures.ts')),
+    ...(await import('./overview.ts')),
+    ...(await import('./plot.ts')),
   };
 }
 

@@ -1,5 +1,5 @@
 /** Numbers, durations and quantities as text, for the terminal, the plots and the page. */
-import type { Quantity } from '../harness/result.js';
+import type { Quantity } from '../harness/result.ts';
 
 const ROUNDED = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 const WHOLE = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });

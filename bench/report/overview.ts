@@ -1,9 +1,9 @@
 /** The overview plot: for each bar chart, how much better or worse holdfast is than the best rival. */
 import * as Plot from '@observablehq/plot';
-import type { Result } from '../harness/result.js';
-import { LEVEL, type Standing, standingsIn } from './comparison.js';
-import { formatFactor } from './format.js';
-import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, widthOf } from './plot.js';
+import type { Result } from '../harness/result.ts';
+import { LEVEL, type Standing, standingsIn } from './comparison.ts';
+import { formatFactor } from './format.ts';
+import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, widthOf } from './plot.ts';
 
 /** The title of the plot. */
 export const OVERVIEW_TITLE = 'holdfast vs. the best rival in each case';

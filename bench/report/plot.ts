@@ -1,7 +1,7 @@
 /** Static SVG from Observable Plot. Text uses `currentColor`, so a plot follows the colour scheme of its page. */
 import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
-import { type Content, html, Markup } from './page.js';
+import { type Content, html, Markup } from './page.ts';
 
 /** The width of a plot in pixels, which fills a card of the page. */
 export const WIDTH = 960;

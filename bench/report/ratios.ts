@@ -1,8 +1,8 @@
 /** A run's closing table: holdfast's values and their ratios to comparable rows. */
-import { BASELINES, type Bar, type Figure, type Quantity, type Result } from '../harness/result.js';
-import { median } from '../harness/statistics.js';
-import { isOwn, rivalsOf } from './comparison.js';
-import { formatNumber } from './format.js';
+import { BASELINES, type Bar, type Figure, type Quantity, type Result } from '../harness/result.ts';
+import { median } from '../harness/statistics.ts';
+import { isOwn, rivalsOf } from './comparison.ts';
+import { formatNumber } from './format.ts';
 
 /** Returns a string such as "0.56× Redis, 0.45× SQLite, 1.2× other build". */
 function describeRatios(own: Bar, rows: readonly Bar[]): string {

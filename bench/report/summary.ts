@@ -1,7 +1,7 @@
 /** Shared by the terminal and HTML reports: the run's environment, and its figures as tables. */
-import type { Bars, Curves, Result, System, Table } from '../harness/result.js';
-import { median } from '../harness/statistics.js';
-import { byGroup, formatNumber, nameWithUnit } from './format.js';
+import type { Bars, Curves, Result, System, Table } from '../harness/result.ts';
+import { median } from '../harness/statistics.ts';
+import { byGroup, formatNumber, nameWithUnit } from './format.ts';
 
 const GIB = 2 ** 30;
 /** Above this much CPU steal, VM pauses show up in tail latency. */

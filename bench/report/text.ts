@@ -1,11 +1,11 @@
 /** Results as text for a terminal or a log. */
 import CliTable from 'cli-table3';
-import type { Question } from '../harness/question.js';
-import type { Answer, Figure, Result } from '../harness/result.js';
-import { byFigure, CHANGE_HEADS, cellsOf, changesBetween, describeComparison } from './comparison.js';
-import { describeQuantity, formatDuration, nameWithUnit } from './format.js';
-import { RATIO_HEADS, ratiosIn } from './ratios.js';
-import { circumstancesOf, numbersOf, systemsIn, warningsOf } from './summary.js';
+import type { Question } from '../harness/question.ts';
+import type { Answer, Figure, Result } from '../harness/result.ts';
+import { byFigure, CHANGE_HEADS, cellsOf, changesBetween, describeComparison } from './comparison.ts';
+import { describeQuantity, formatDuration, nameWithUnit } from './format.ts';
+import { RATIO_HEADS, ratiosIn } from './ratios.ts';
+import { circumstancesOf, numbersOf, systemsIn, warningsOf } from './summary.ts';
 
 const EDGES = ['top', 'bottom', 'left', 'right'].flatMap((edge) => [edge, `${edge}-mid`]);
 const CORNERS = ['top-left', 'top-right', 'bottom-left', 'bottom-right'];

@@ -1,9 +1,9 @@
 /** What the cluster questions need to know about a system. holdfast and each rival implement it. */
 import type { ChildProcess } from 'node:child_process';
-import type { Address } from '../../test/support/rivals/hosts.js';
-import type { Persistence, System } from '../harness/result.js';
-import type { Connection } from './clients/client.js';
-import type { Site } from './site.js';
+import type { Address } from '../../test/support/rivals/hosts.ts';
+import type { Persistence, System } from '../harness/result.ts';
+import type { Connection } from './clients/client.ts';
+import type { Site } from './site.ts';
 
 export type { Address };
 

@@ -1,11 +1,11 @@
 /** A running system with an application process on each of its machines. */
 import type { ChildProcess } from 'node:child_process';
-import { Script } from '../../test/support/script.js';
-import type { ProcessFunctions } from '../applications/process.js';
-import { compiled } from '../harness/compile.js';
-import type { System } from '../harness/result.js';
-import type { Contender, Servers } from './contender.js';
-import { type Needs, Site } from './site.js';
+import { Script } from '../../test/support/script.ts';
+import type { ProcessFunctions } from '../applications/process.ts';
+import { compiled } from '../harness/compile.ts';
+import type { System } from '../harness/result.ts';
+import type { Contender, Servers } from './contender.ts';
+import { type Needs, Site } from './site.ts';
 
 /** A process that runs `applications/process.ts`. */
 export type ApplicationProcess = Script<ProcessFunctions>;

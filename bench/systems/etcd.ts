@@ -1,7 +1,7 @@
 /** etcd: a member on each machine, which the application process on that machine uses. */
 import { spawnSync } from 'node:child_process';
-import { type Address, type Contender, majorityOf, type Servers } from './contender.js';
-import type { Site } from './site.js';
+import { type Address, type Contender, majorityOf, type Servers } from './contender.ts';
+import type { Site } from './site.ts';
 
 /** The heartbeat matches holdfast's, with the shortest election timeout that etcd allows for it. */
 const HEARTBEAT_MS = 50;

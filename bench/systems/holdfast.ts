@@ -1,12 +1,12 @@
 /** holdfast as it is deployed: in each application process, and with a secret if it has peers. */
 import { fileURLToPath } from 'node:url';
 import type { OpenOptions } from 'holdfast';
-import { TIMERS } from '../../src/raft/limits.js';
-import { OWN_BUILD } from '../harness/compile.js';
-import { holdfastVersion } from '../harness/machine.js';
-import { BASELINES, type Persistence } from '../harness/result.js';
-import { type Contender, majorityOf, type Servers, STORED } from './contender.js';
-import type { Site } from './site.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { OWN_BUILD } from '../harness/compile.ts';
+import { holdfastVersion } from '../harness/machine.ts';
+import { BASELINES, type Persistence } from '../harness/result.ts';
+import { type Contender, majorityOf, type Servers, STORED } from './contender.ts';
+import type { Site } from './site.ts';
 
 /** Peers on different machines need a secret, which also encrypts their connections. */
 export const SECRET = 'the secret of the benchmark';

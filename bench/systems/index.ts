@@ -1,10 +1,10 @@
 /** The systems that the cluster questions compare. */
-import { etcd } from './etcd.js';
-import { holdfast, servedHoldfast, singleHoldfast } from './holdfast.js';
-import { redisCluster } from './redis-cluster.js';
-import { withSentinel } from './sentinel.js';
-import { singleRedis } from './single-redis.js';
-import { sqlite } from './sqlite.js';
+import { etcd } from './etcd.ts';
+import { holdfast, servedHoldfast, singleHoldfast } from './holdfast.ts';
+import { redisCluster } from './redis-cluster.ts';
+import { withSentinel } from './sentinel.ts';
+import { singleRedis } from './single-redis.ts';
+import { sqlite } from './sqlite.ts';
 
 /** Each system in each configuration that a question uses. */
 export const CONTENDERS = {

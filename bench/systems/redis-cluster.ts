@@ -5,12 +5,12 @@ import {
   ClusterNodes,
   replicate,
   untilServing,
-} from '../../test/support/rivals/redis-cluster.js';
-import { IN_MEMORY, type RedisServer } from '../../test/support/rivals/redis-server.js';
-import { FAULT_TAG } from '../applications/journal.js';
-import type { Address, Contender, Servers } from './contender.js';
-import { DOWN_AFTER_MS, missingProgram, serverOf } from './redis-server.js';
-import type { Site } from './site.js';
+} from '../../test/support/rivals/redis-cluster.ts';
+import { IN_MEMORY, type RedisServer } from '../../test/support/rivals/redis-server.ts';
+import { FAULT_TAG } from '../applications/journal.ts';
+import type { Address, Contender, Servers } from './contender.ts';
+import { DOWN_AFTER_MS, missingProgram, serverOf } from './redis-server.ts';
+import type { Site } from './site.ts';
 
 /** The servers of one machine. */
 interface Host {

@@ -1,7 +1,7 @@
 /** What Redis with Sentinel, Valkey and Redis Cluster have in common: the programs, their persistence and their timeout. */
-import { kindOf, pathOf, redisVersion, toolOf } from '../../test/support/redis.js';
-import { IN_MEMORY } from '../../test/support/rivals/redis-server.js';
-import type { Persistence } from '../harness/result.js';
+import { kindOf, pathOf, redisVersion, toolOf } from '../../test/support/redis.ts';
+import { IN_MEMORY } from '../../test/support/rivals/redis-server.ts';
+import type { Persistence } from '../harness/result.ts';
 
 /**
  * A primary is considered down after this long without a reply. The defaults are 30 s for Sentinel and 15 s

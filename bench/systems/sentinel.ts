@@ -1,8 +1,8 @@
 /** Redis or Valkey with Sentinel: a primary on the first machine, replicas on the others, and a Sentinel on each. */
-import type { RedisServer } from '../../test/support/rivals/redis-server.js';
-import { GROUP, type GroupAddresses, startSentinelGroup } from '../../test/support/rivals/sentinel.js';
-import type { Persistence } from '../harness/result.js';
-import { type Contender, type Description, majorityOf, type Servers } from './contender.js';
+import type { RedisServer } from '../../test/support/rivals/redis-server.ts';
+import { GROUP, type GroupAddresses, startSentinelGroup } from '../../test/support/rivals/sentinel.ts';
+import type { Persistence } from '../harness/result.ts';
+import { type Contender, type Description, majorityOf, type Servers } from './contender.ts';
 import {
   type Brand,
   DOWN_AFTER_MS,
@@ -10,8 +10,8 @@ import {
   missingProgram,
   serverOf,
   settingsFor,
-} from './redis-server.js';
-import type { Site } from './site.js';
+} from './redis-server.ts';
+import type { Site } from './site.ts';
 
 /** A Sentinel pings the primary this often. */
 const PING_MS = 1_000;

@@ -1,9 +1,9 @@
 /** One Redis server without replicas or Sentinels, on the first machine. */
-import { RedisServer } from '../../test/support/rivals/redis-server.js';
-import type { Persistence } from '../harness/result.js';
-import { type Contender, type Servers, STORED } from './contender.js';
-import { describeSettings, missingProgram, serverOf, settingsFor } from './redis-server.js';
-import type { Site } from './site.js';
+import { RedisServer } from '../../test/support/rivals/redis-server.ts';
+import type { Persistence } from '../harness/result.ts';
+import { type Contender, type Servers, STORED } from './contender.ts';
+import { describeSettings, missingProgram, serverOf, settingsFor } from './redis-server.ts';
+import type { Site } from './site.ts';
 
 async function start(site: Site, persistence: Persistence): Promise<Servers> {
   const [machine = ''] = site.names;

@@ -1,6 +1,6 @@
 /** The simulated machines that a system runs on, all hosted on this computer. */
-import { Machines } from '../../test/chaos/machines.js';
-import { ServerHosts } from '../../test/support/rivals/hosts.js';
+import { Machines } from '../../test/chaos/machines.ts';
+import { ServerHosts } from '../../test/support/rivals/hosts.ts';
 
 /** What a question needs from a system. */
 export interface Needs {

@@ -1,8 +1,8 @@
 /** SQLite inside a single application process, through `node:sqlite`. */
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
-import type { Persistence } from '../harness/result.js';
-import type { Contender } from './contender.js';
+import type { Persistence } from '../harness/result.ts';
+import type { Contender } from './contender.ts';
 
 /**
  * The closest match for each persistence mode. In WAL mode, `FULL` syncs every commit. `NORMAL` syncs only at

@@ -1,4 +1,4 @@
-import type { LedgerView, Outcome } from './ledger.js';
+import type { LedgerView, Outcome } from './ledger.ts';
 import {
   type PlannedWrite,
   POINTS,
@@ -7,7 +7,7 @@ import {
   STOCK_AT_START,
   WORKLOAD_KEYS,
   type WorkloadKeys,
-} from './plan.js';
+} from './plan.ts';
 
 /** The workload's data, as read from one peer. */
 export interface Trace {

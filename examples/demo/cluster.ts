@@ -5,9 +5,9 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from 'holdfast';
-import { saveDemoData } from './data.js';
-import type { PeerEvent, PeerOptions, PeerSettings, ShardView } from './messages.js';
-import { type PeerListener, PeerProcess } from './peer-process.js';
+import { saveDemoData } from './data.ts';
+import type { PeerEvent, PeerOptions, PeerSettings, ShardView } from './messages.ts';
+import { type PeerListener, PeerProcess } from './peer-process.ts';
 
 export const PEER_NAMES = ['a', 'b', 'c'] as const;
 export type PeerName = (typeof PEER_NAMES)[number];

@@ -1,4 +1,4 @@
-import type { WriterEvent } from './messages.js';
+import type { WriterEvent } from './messages.ts';
 
 /** The result of a write. `unknown`: it took effect once or not at all. */
 export type Outcome = 'acknowledged' | 'refused' | 'unknown';

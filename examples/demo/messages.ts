@@ -1,8 +1,8 @@
 /** Messages between the demo and its peer processes. */
 
 import type { OpenOptions, ShardStatus } from 'holdfast';
-import type { AckSpan } from './ack-spans.js';
-import type { Trace } from './check.js';
+import type { AckSpan } from './ack-spans.ts';
+import type { Trace } from './check.ts';
 
 /** The shard status fields that the demo uses. */
 export type ShardView = Pick<ShardStatus, 'shard' | 'role' | 'leader' | 'term' | 'commit' | 'applied'>;

@@ -3,12 +3,12 @@ import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from 'holdfast';
 import { HoldfastError, open } from 'holdfast';
-import { messageOf } from './failure.js';
-import type { FromPeer, PeerCall, PeerCalls, PeerOptions, ShardView, ToPeer } from './messages.js';
-import { WORKLOAD_KEYS, workloadKeys } from './plan.js';
-import { END_SIGNALS } from './signals.js';
-import { prepareKeys, readTrace } from './trace.js';
-import { receiveMessages, Workload } from './workload.js';
+import { messageOf } from './failure.ts';
+import type { FromPeer, PeerCall, PeerCalls, PeerOptions, ShardView, ToPeer } from './messages.ts';
+import { WORKLOAD_KEYS, workloadKeys } from './plan.ts';
+import { END_SIGNALS } from './signals.ts';
+import { prepareKeys, readTrace } from './trace.ts';
+import { receiveMessages, Workload } from './workload.ts';
 
 const STATUS_EVERY_MS = 50;
 const CLOSE_WITHIN_MS = 500;

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { HoldfastError } from 'holdfast';
-import { BUILT } from './built.js';
-import type { FromPeer, PeerCall, PeerCalls, PeerEvent } from './messages.js';
-import { canSendSignals } from './signals.js';
+import { BUILT } from './built.ts';
+import type { FromPeer, PeerCall, PeerCalls, PeerEvent } from './messages.ts';
+import { canSendSignals } from './signals.ts';
 
 const ENTRY = fileURLToPath(new URL('peer-main.js', BUILT));
 /** Number of characters of stderr to keep for error messages. */

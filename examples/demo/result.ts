@@ -1,5 +1,5 @@
-import type { PeerName } from './cluster.js';
-import { tableOf } from './output.js';
+import type { PeerName } from './cluster.ts';
+import { tableOf } from './output.ts';
 
 /** The result of the demo, as `--json` prints it. */
 export interface DemoResult {

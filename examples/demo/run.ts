@@ -1,11 +1,11 @@
 import { HoldfastError } from 'holdfast';
-import { Availability, monotonicMs } from './ack-spans.js';
-import { examine, judge } from './check.js';
-import { DEMO_RDB, DemoCluster, PEER_NAMES, type PeerName } from './cluster.js';
-import { Ledger } from './ledger.js';
-import type { PeerEvent } from './messages.js';
-import { type DemoResult, number } from './result.js';
-import type { Picture, View } from './view.js';
+import { Availability, monotonicMs } from './ack-spans.ts';
+import { examine, judge } from './check.ts';
+import { DEMO_RDB, DemoCluster, PEER_NAMES, type PeerName } from './cluster.ts';
+import { Ledger } from './ledger.ts';
+import type { PeerEvent } from './messages.ts';
+import { type DemoResult, number } from './result.ts';
+import type { Picture, View } from './view.ts';
 
 export interface DemoOptions {
   /** The RDB file to restore. Default: the data of `data.ts`. */

@@ -1,6 +1,6 @@
 /** Ctrl-C and the other signals that end the demo. */
 import { once } from 'node:events';
-import { Interrupted } from './failure.js';
+import { Interrupted } from './failure.ts';
 
 /** On Windows, `kill` terminates the process regardless of the signal, so peers can't be paused. */
 export const canSendSignals = process.platform !== 'win32';

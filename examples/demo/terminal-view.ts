@@ -1,9 +1,9 @@
 import { styleText } from 'node:util';
 import { createLogUpdate } from 'log-update';
-import type { PeerView } from './cluster.js';
-import { tableOf } from './output.js';
-import { number } from './result.js';
-import { type Picture, percent, roleText, type View } from './view.js';
+import type { PeerView } from './cluster.ts';
+import { tableOf } from './output.ts';
+import { number } from './result.ts';
+import { type Picture, percent, roleText, type View } from './view.ts';
 
 const BAR_CHARS = 40;
 

@@ -1,7 +1,7 @@
 import type { Store } from 'holdfast';
-import type { Trace } from './check.js';
-import { codeOf } from './failure.js';
-import { idIn, STOCK_AT_START, type WorkloadKeys } from './plan.js';
+import type { Trace } from './check.ts';
+import { codeOf } from './failure.ts';
+import { idIn, STOCK_AT_START, type WorkloadKeys } from './plan.ts';
 
 /** Deletes the keys of a workload. */
 export async function deleteKeys(store: Store, { carts, boards, feeds, shops }: WorkloadKeys): Promise<void> {

@@ -1,6 +1,6 @@
-import { monotonicMs } from './ack-spans.js';
-import type { PeerView } from './cluster.js';
-import { number } from './result.js';
+import { monotonicMs } from './ack-spans.ts';
+import type { PeerView } from './cluster.ts';
+import { number } from './result.ts';
 
 /** The current state of the demo. */
 export interface Picture {

@@ -3,9 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import slotOf from 'cluster-key-slot';
 import type { Store } from 'holdfast';
 import { HoldfastError } from 'holdfast';
-import { AckRecorder, monotonicMs } from './ack-spans.js';
-import { anyProduct, anyRemark } from './data.js';
-import type { PeerEvent, WriterOptions } from './messages.js';
+import { AckRecorder, monotonicMs } from './ack-spans.ts';
+import { anyProduct, anyRemark } from './data.ts';
+import type { PeerEvent, WriterOptions } from './messages.ts';
 import {
   CHANNELS,
   idIn,
@@ -16,7 +16,7 @@ import {
   type WorkloadKeys,
   withId,
   workloadKeys,
-} from './plan.js';
+} from './plan.ts';
 
 /** Number of sequence numbers in an announcement. */
 const ANNOUNCE_BLOCK = 32;

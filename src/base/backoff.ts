@@ -1,5 +1,5 @@
 /** Pauses between attempts, which grow so that a server that fails is not flooded with requests. */
-import { sleep } from './timers.js';
+import { sleep } from './timers.ts';
 
 /** The first pause of a series, and the longest one. */
 export interface PauseRange {

@@ -10,7 +10,7 @@
  * `test/repo/tidy/handlers.ts` rejects any other handler, unless a comment that starts with `Catch-all:` gives the reason.
  */
 import { inspect } from 'node:util';
-import { printable } from './printable.js';
+import { printable } from './printable.ts';
 
 /** The codes with which Node.js and Node-API reject a wrong argument. */
 const MISUSE_CODE =

@@ -2,7 +2,7 @@
  * Tells errors with the same public `code` apart, so that no code has to read a message. Tags are internal: they cross threads
  * and refused handshakes, but an application does not see them.
  */
-import { isError } from './kinds.js';
+import { isError } from './kinds.ts';
 
 /** What an error proves, beyond its code. */
 export type ErrorTag =

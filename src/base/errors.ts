@@ -4,8 +4,8 @@
  * which ends the process unless the application handles the fault.
  */
 import { types } from 'node:util';
-import { isBug } from './bugs.js';
-import { codeOf, isError, messageOf } from './kinds.js';
+import { isBug } from './bugs.ts';
+import { codeOf, isError, messageOf } from './kinds.ts';
 
 /** Error codes specific to holdfast. */
 type StoreErrorCode =

@@ -1,5 +1,5 @@
 /** Histograms of durations. All have the same buckets, so that those of threads and peers can be added. */
-import { performance } from './timers.js';
+import { performance } from './timers.ts';
 
 const BOUNDS_MS = [
   0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 10_000, 60_000,

@@ -4,7 +4,7 @@
  */
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isAbortSignal, isUrl } from './kinds.js';
+import { isAbortSignal, isUrl } from './kinds.ts';
 
 /** Returns the error for a `name` that is not in `known`, such as `unknown option 'ssl' of resp; known: port, ...`. */
 export function unknownName(

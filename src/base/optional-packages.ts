@@ -3,7 +3,7 @@
  * enforces the range of an optional peer too, even in a project that uses the package for something unrelated.
  */
 import { createRequire } from 'node:module';
-import { HoldfastError } from './errors.js';
+import { HoldfastError } from './errors.ts';
 
 /** The paths are literals, because bundlers and file tracers cannot follow a computed one. */
 const PACKAGES = {

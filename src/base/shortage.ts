@@ -1,7 +1,7 @@
 /** The one classification of system errors that pass by themselves. All other errors of a disk are final. */
 
-import { attempt } from './bugs.js';
-import { codeOf, isError } from './kinds.js';
+import { attempt } from './bugs.ts';
+import { codeOf, isError } from './kinds.ts';
 
 /** What the process or the machine lacks for the moment. */
 export type Shortage = 'space' | 'descriptors' | 'memory';

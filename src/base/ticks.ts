@@ -2,8 +2,8 @@
  * Shared ticks for the periodic work of a thread. Independent timers drift apart, and each one wakes the thread. Here, work
  * is due at the next multiple of its interval, and all work that is due at the same time has one timer.
  */
-import { detached } from './async-context.js';
-import { clearTimeout, performance, setTimeout } from './timers.js';
+import { detached } from './async-context.ts';
+import { clearTimeout, performance, setTimeout } from './timers.ts';
 
 /** A timer can fire slightly early. Work that schedules itself again must not get the same tick twice. */
 const MARGIN_MS = 10;

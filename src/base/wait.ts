@@ -3,8 +3,8 @@
  * timer and its listeners when the wait ends, so that it keeps neither the process nor a closed store alive.
  */
 import type { EventEmitter } from 'node:events';
-import { atNextTick } from './ticks.js';
-import { clearTimeout, setTimeout } from './timers.js';
+import { atNextTick } from './ticks.ts';
+import { clearTimeout, setTimeout } from './timers.ts';
 
 /** Options of {@link TimerSource.after}. */
 export interface TimerOptions {

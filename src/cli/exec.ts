@@ -1,17 +1,17 @@
 /** `holdfast exec`: runs a command with a store in memory, which it finds through the variables for Redis. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { attempt, rethrowBug } from '../base/bugs.js';
-import { codeOf, messageOf } from '../base/kinds.js';
-import { formatAddress } from '../net/address.js';
-import { type Flag, optionsOf } from '../options/flags.js';
-import type { RespAddress } from '../options/resp.js';
-import { canSendSignals, END_SIGNALS, SHELL_EXAMPLE, spawnCommand } from '../platform/processes.js';
-import { open } from '../store/open/open.js';
-import { asUsage, describeFailure, EXIT } from './common/failure.js';
-import { exitCodeAfter } from './common/interrupt.js';
-import { warn } from './common/output.js';
-import { GroupSignals } from './group-signals.js';
+import { attempt, rethrowBug } from '../base/bugs.ts';
+import { codeOf, messageOf } from '../base/kinds.ts';
+import { formatAddress } from '../net/address.ts';
+import { type Flag, optionsOf } from '../options/flags.ts';
+import type { RespAddress } from '../options/resp.ts';
+import { canSendSignals, END_SIGNALS, SHELL_EXAMPLE, spawnCommand } from '../platform/processes.ts';
+import { open } from '../store/open/open.ts';
+import { asUsage, describeFailure, EXIT } from './common/failure.ts';
+import { exitCodeAfter } from './common/interrupt.ts';
+import { warn } from './common/output.ts';
+import { GroupSignals } from './group-signals.ts';
 
 /** Each of these would otherwise end this process, and leave the command without its store. nodemon sends SIGUSR2. */
 const PASSED_SIGNALS = [...END_SIGNALS, 'SIGQUIT', 'SIGUSR2'] as const;

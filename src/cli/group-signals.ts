@@ -2,9 +2,9 @@
 
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
-import { Waiters } from '../base/wait.js';
-import { canSendSignals } from '../platform/processes.js';
-import { DUPLICATE_MS } from './common/interrupt.js';
+import { Waiters } from '../base/wait.ts';
+import { canSendSignals } from '../platform/processes.ts';
+import { DUPLICATE_MS } from './common/interrupt.ts';
 
 /**
  * A terminal sends Ctrl-C to all processes of the group, so a child has already received it. If it were passed on, a

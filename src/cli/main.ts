@@ -15,7 +15,7 @@ if (process.pid === 1) {
 }
 
 // With a static import, Node.js would report a missing addon with a stack trace.
-import('./run.js').catch((error: Error) => {
+import('./run.ts').catch((error: Error) => {
   // Catch-all: any error is printed, and fails the command.
   process.stderr.write(`${error.message}\n`);
   process.exitCode = 1;

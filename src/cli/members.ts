@@ -1,28 +1,28 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 
-import { rethrowBug } from '../base/bugs.js';
-import { codeOf, messageOf } from '../base/kinds.js';
-import { printable } from '../base/printable.js';
-import { askPeer } from '../cluster/reports/member-shapes.js';
-import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { codeOf, messageOf } from '../base/kinds.ts';
+import { printable } from '../base/printable.ts';
+import { askPeer } from '../cluster/reports/member-shapes.ts';
+import type { MemberReply, MemberRequest } from '../engine/member-requests.ts';
 import {
   type RecoveredShard,
   type RecoverOptions,
   recordedText,
   recoverOn,
   untilDone,
-} from '../engine/members.js';
-import { connectExactly, connectTyped, type StatusClient } from '../net/status-client.js';
-import type { PeerCredentials } from '../net/tls.js';
-import { tooFewMembersText } from '../status/partial.js';
-import { memberRows } from '../status/peers.js';
-import type { PeerStatus, StoreStatus } from '../status/status.js';
-import { type CredentialFlags, readCredentials } from './common/credentials.js';
-import { UsageError, whyNoPeer } from './common/failure.js';
-import { exitCodeAfter, onInterrupt } from './common/interrupt.js';
-import { printLine, warn } from './common/output.js';
-import { tableOf } from './common/table.js';
-import { requireOneProcess } from './one-process.js';
+} from '../engine/members.ts';
+import { connectExactly, connectTyped, type StatusClient } from '../net/status-client.ts';
+import type { PeerCredentials } from '../net/tls.ts';
+import { tooFewMembersText } from '../status/partial.ts';
+import { memberRows } from '../status/peers.ts';
+import type { PeerStatus, StoreStatus } from '../status/status.ts';
+import { type CredentialFlags, readCredentials } from './common/credentials.ts';
+import { UsageError, whyNoPeer } from './common/failure.ts';
+import { exitCodeAfter, onInterrupt } from './common/interrupt.ts';
+import { printLine, warn } from './common/output.ts';
+import { tableOf } from './common/table.ts';
+import { requireOneProcess } from './one-process.ts';
 
 /** Options of `holdfast members`. */
 export interface MembersOptions extends CredentialFlags {

@@ -1,8 +1,8 @@
 /** Keeps a command that concerns one process from choosing a random one. */
 import { lookup } from 'node:dns/promises';
-import { rethrowBug } from '../base/bugs.js';
-import { formatAddress, parseAddress } from '../net/address.js';
-import { UsageError } from './common/failure.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { formatAddress, parseAddress } from '../net/address.ts';
+import { UsageError } from './common/failure.ts';
 
 /**
  * Throws a `UsageError` if `address` has a DNS name with several IP addresses of one family, as the option `peers` can.

@@ -1,27 +1,27 @@
 import { createRequire } from 'node:module';
 import { Command, Option } from 'commander';
-import { withoutCredentials } from '../base/errors.js';
-import { limits } from '../base/limits.js';
-import type { MemberRequest } from '../engine/member-requests.js';
-import { peerList } from '../options/syntax.js';
-import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.js';
-import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './common/arguments.js';
-import { withCredentials } from './common/credentials.js';
+import { withoutCredentials } from '../base/errors.ts';
+import { limits } from '../base/limits.ts';
+import type { MemberRequest } from '../engine/member-requests.ts';
+import { peerList } from '../options/syntax.ts';
+import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.ts';
+import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './common/arguments.ts';
+import { withCredentials } from './common/credentials.ts';
 import {
   flagsWithoutVariables,
   flagValuesOf,
   newStoreFlags,
   timeoutFlag,
   withFlags,
-} from './common/flags.js';
-import { examples } from './common/help.js';
-import { dev } from './dev/program.js';
-import type { MembersOptions } from './members.js';
-import { rdb } from './rdb/program.js';
-import { skipUnsupportedFlag } from './rdb/unsupported.js';
-import type { RecoverCommandOptions } from './recover.js';
-import { serve } from './serve/program.js';
-import type { StatusOptions } from './status.js';
+} from './common/flags.ts';
+import { examples } from './common/help.ts';
+import { dev } from './dev/program.ts';
+import type { MembersOptions } from './members.ts';
+import { rdb } from './rdb/program.ts';
+import { skipUnsupportedFlag } from './rdb/unsupported.ts';
+import type { RecoverCommandOptions } from './recover.ts';
+import { serve } from './serve/program.ts';
+import type { StatusOptions } from './status.ts';
 
 const SHARDS_MAX = limits.shardsMax;
 const SECONDS_MAX = 600;
@@ -48,7 +48,7 @@ function exec(): Command {
       // Without the separator, holdfast would silently take flags of the command, such as --verbose, for its own.
       if (process.argv.at(-words.length - 1) !== '--' || words[0] === '')
         command.error('error: put -- before the command, as in: holdfast exec -- npm test');
-      const { execCommand } = await import('./exec.js');
+      const { execCommand } = await import('./exec.ts');
       process.exitCode = await execCommand(words, flagValuesOf(command));
     });
 }
@@ -94,7 +94,7 @@ function status(): Command {
     .action(async ({ peer = [], ...options }: StatusOptions, command: Command) => {
       if (peer.length === 0 && options.dir === undefined)
         command.error("error: required option '--peer <host:port,...>' or '--dir <path>' not specified");
-      const { statusCommand } = await import('./status.js');
+      const { statusCommand } = await import('./status.ts');
       process.exitCode = await statusCommand({ ...options, peer });
     });
 }
@@ -107,7 +107,7 @@ function onAnyPeer(command: Command): Command {
 
 function members(): Command {
   const run = async (request: MemberRequest | undefined, options: MembersOptions) => {
-    const { membersCommand } = await import('./members.js');
+    const { membersCommand } = await import('./members.ts');
     await membersCommand(request, options);
   };
   const command = new Command('members').description('list and change the members of a running cluster');
@@ -148,7 +148,7 @@ function upgrade(): Command {
     .addOption(timeoutFlag('until the request is complete', 60_000))
     .addHelpText('after', examples('holdfast upgrade --peer 10.0.0.1:7600'))
     .action(async (options) => {
-      const { upgradeCommand } = await import('./members.js');
+      const { upgradeCommand } = await import('./members.ts');
       await upgradeCommand(options);
     });
 }
@@ -228,7 +228,7 @@ async function runRecover(
 ): Promise<void> {
   const { rdb: file, peer, peers, shards, copies, limits, name } = options;
   if (peer !== undefined && dir === undefined) {
-    const { recoverPeerCommand } = await import('./members.js');
+    const { recoverPeerCommand } = await import('./members.ts');
     return recoverPeerCommand({ ...options, peer: [peer] });
   }
   if (dir === undefined) command.error('error: name a stopped peer by <dir>, or a running one by --peer');
@@ -242,7 +242,7 @@ async function runRecover(
   if (file !== undefined && name === undefined) command.error('error: --rdb needs --name');
   if (file !== undefined && peers?.[name ?? ''] === undefined)
     command.error(`error: --rdb needs --peers with the address of ${name}`);
-  const { recoverCommand } = await import('./recover.js');
+  const { recoverCommand } = await import('./recover.ts');
   return recoverCommand(dir, options);
 }
 

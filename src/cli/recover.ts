@@ -1,25 +1,25 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of an RDB file. */
 import { rmSync, statSync } from 'node:fs';
-import { HoldfastError } from '../base/errors.js';
-import { readRescue } from '../cluster/damage/rescue-file.js';
-import { lastEntries } from '../cluster/members/log-listing.js';
+import { HoldfastError } from '../base/errors.ts';
+import { readRescue } from '../cluster/damage/rescue-file.ts';
+import { lastEntries } from '../cluster/members/log-listing.ts';
 import {
   type RecoveredShard,
   type RecoverOptions,
   recoverCluster,
   refuseMajority,
-} from '../cluster/offline/recover.js';
-import { unlessCorrupt } from '../disk/durable-file.js';
-import { checkFileNames, readIdentity, readName, storeFiles } from '../disk/identity.js';
-import type { CollectionLimits } from '../native/collection-limits.js';
-import { open } from '../store/open/open.js';
-import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.js';
-import { type CredentialFlags, readCredentials } from './common/credentials.js';
-import { createStore } from './common/new-store.js';
-import { printLine } from './common/output.js';
-import { entryTable, tableOf } from './common/table.js';
-import { consistencyRows } from './rdb/consistency.js';
-import { unsupportedLines } from './rdb/unsupported.js';
+} from '../cluster/offline/recover.ts';
+import { unlessCorrupt } from '../disk/durable-file.ts';
+import { checkFileNames, readIdentity, readName, storeFiles } from '../disk/identity.ts';
+import type { CollectionLimits } from '../native/collection-limits.ts';
+import { open } from '../store/open/open.ts';
+import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.ts';
+import { type CredentialFlags, readCredentials } from './common/credentials.ts';
+import { createStore } from './common/new-store.ts';
+import { printLine } from './common/output.ts';
+import { entryTable, tableOf } from './common/table.ts';
+import { consistencyRows } from './rdb/consistency.ts';
+import { unsupportedLines } from './rdb/unsupported.ts';
 
 /** Options of `holdfast recover`. */
 export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveFlags {

@@ -1,11 +1,11 @@
 /** Runs the command line, and turns a failure into one line on stderr and an exit code. */
 import { CommanderError } from 'commander';
-import { meansNo } from '../options/syntax.js';
-import { ignoreServiceLinks } from './common/arguments.js';
-import { describeFailure, EXIT, exitCodeOf } from './common/failure.js';
-import { Interrupted } from './common/interrupt.js';
-import { ignoreClosedStdout } from './common/output.js';
-import { program } from './program.js';
+import { meansNo } from '../options/syntax.ts';
+import { ignoreServiceLinks } from './common/arguments.ts';
+import { describeFailure, EXIT, exitCodeOf } from './common/failure.ts';
+import { Interrupted } from './common/interrupt.ts';
+import { ignoreClosedStdout } from './common/output.ts';
+import { program } from './program.ts';
 
 /** How long an interrupted process waits until its output is read. */
 const FLUSH_MS = 500;

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
-import { exitCodeAfter, onInterrupt } from './common/interrupt.js';
-import { exitWhenStdoutCloses } from './common/output.js';
-import { type Reply, render, reportOf } from './status.js';
+import { exitCodeAfter, onInterrupt } from './common/interrupt.ts';
+import { exitWhenStdoutCloses } from './common/output.ts';
+import { type Reply, render, reportOf } from './status.ts';
 
 /** Asks the peers. `earlier`: the last replies, with the addresses of the peers. */
 type Ask = (earlier: readonly Reply[]) => Promise<Reply[]>;

@@ -1,32 +1,32 @@
 import { resolve } from 'node:path';
-import { isSecretMismatch } from '../base/error-tags.js';
-import { HoldfastError } from '../base/errors.js';
-import { printable } from '../base/printable.js';
-import { askPeer } from '../cluster/reports/member-shapes.js';
-import { openingPids } from '../cluster/sharing/presence.js';
-import { connectToDirectory } from '../cluster/sharing/visit.js';
-import type { MemberReply } from '../engine/member-requests.js';
-import { untilDone } from '../engine/members.js';
-import { noListenerText } from '../net/address.js';
-import { connectClient, connectExactly, connectTyped } from '../net/status-client.js';
-import type { PeerCredentials } from '../net/tls.js';
+import { isSecretMismatch } from '../base/error-tags.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { printable } from '../base/printable.ts';
+import { askPeer } from '../cluster/reports/member-shapes.ts';
+import { openingPids } from '../cluster/sharing/presence.ts';
+import { connectToDirectory } from '../cluster/sharing/visit.ts';
+import type { MemberReply } from '../engine/member-requests.ts';
+import { untilDone } from '../engine/members.ts';
+import { noListenerText } from '../net/address.ts';
+import { connectClient, connectExactly, connectTyped } from '../net/status-client.ts';
+import type { PeerCredentials } from '../net/tls.ts';
 import {
   type AskedPeer,
   bestInformed,
   type ClusterStatus,
   clusterStatusOf,
   statusesOf,
-} from '../status/cluster.js';
-import { type PlacementStatus, progressText } from '../status/partial.js';
-import { memberRows } from '../status/peers.js';
-import { type Problem, problemsOf } from '../status/problems.js';
-import { readStatus } from '../status/read-status.js';
-import type { StoreStatus, VersionStatus } from '../status/status.js';
-import { type CredentialFlags, readCredentials } from './common/credentials.js';
-import { whyNoPeer } from './common/failure.js';
-import { printLine } from './common/output.js';
-import { tableOf } from './common/table.js';
-import { requireOneProcess } from './one-process.js';
+} from '../status/cluster.ts';
+import { type PlacementStatus, progressText } from '../status/partial.ts';
+import { memberRows } from '../status/peers.ts';
+import { type Problem, problemsOf } from '../status/problems.ts';
+import { readStatus } from '../status/read-status.ts';
+import type { StoreStatus, VersionStatus } from '../status/status.ts';
+import { type CredentialFlags, readCredentials } from './common/credentials.ts';
+import { whyNoPeer } from './common/failure.ts';
+import { printLine } from './common/output.ts';
+import { tableOf } from './common/table.ts';
+import { requireOneProcess } from './one-process.ts';
 
 /** Options of `holdfast status`. */
 export interface StatusOptions extends CredentialFlags {
@@ -242,7 +242,7 @@ export async function statusCommand(options: StatusOptions): Promise<number> {
     await untilDone(request, () => mayStop(options, credentials), options.waitSafe * 1_000);
   }
   if (options.watch !== undefined) {
-    const { watchStatus } = await import('./status-watch.js');
+    const { watchStatus } = await import('./status-watch.ts');
     return watchStatus(
       (earlier) => askAll(options, credentials, earlier),
       options.watch * 1_000,

@@ -1,7 +1,7 @@
 /** Routes messages from the shard worker to the application thread and the RESP worker. */
 
-import type { ShardId } from '../engine/router.js';
-import { CallerId, type FromWorker, type ToShard } from './protocol.js';
+import type { ShardId } from '../engine/router.ts';
+import { CallerId, type FromWorker, type ToShard } from './protocol.ts';
 
 /** Posts a message to one calling thread. */
 export type Caller = (message: FromWorker) => void;

@@ -2,11 +2,11 @@
 
 import { randomInt } from 'node:crypto';
 import { isPromise } from 'node:util/types';
-import { runTicksEarly } from '../base/ticks.js';
-import { setImmediate } from '../base/timers.js';
-import { realTimers, type TimerOptions, type TimerSource } from '../base/wait.js';
-import { native } from '../native/addon.js';
-import type { Milliseconds } from '../raft/types.js';
+import { runTicksEarly } from '../base/ticks.ts';
+import { setImmediate } from '../base/timers.ts';
+import { realTimers, type TimerOptions, type TimerSource } from '../base/wait.ts';
+import { native } from '../native/addon.ts';
+import type { Milliseconds } from '../raft/types.ts';
 
 /** Uptime after which the wall clock is trusted even if the kernel does not report it as synchronized (rule D3). */
 const ACCEPTED_UPTIME_MS = 10 * 60 * 1000;

@@ -6,11 +6,11 @@
  * faulted. `native/src/keyspace/comparison.rs` selects the part, and `shard/digests.ts` sends the reports.
  */
 
-import { HoldfastError } from '../base/errors.js';
-import { boolean, count, objectOf, optional, string } from '../base/json-shape.js';
-import { decodeJson } from '../net/codec/json-body.js';
-import { majority } from '../raft/quorum.js';
-import type { LogIndex, MemberId } from '../raft/types.js';
+import { HoldfastError } from '../base/errors.ts';
+import { boolean, count, objectOf, optional, string } from '../base/json-shape.ts';
+import { decodeJson } from '../net/codec/json-body.ts';
+import { majority } from '../raft/quorum.ts';
+import type { LogIndex, MemberId } from '../raft/types.ts';
 
 /** Log entries between two digest comparisons. Each does bounded work, so the overhead per entry is constant. */
 export const COMPARE_EVERY_ENTRIES = 1024;

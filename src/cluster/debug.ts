@@ -4,10 +4,10 @@
  */
 import { writeSync } from 'node:fs';
 import { debuglog } from 'node:util';
-import { attempt } from '../base/bugs.js';
-import { printable } from '../base/printable.js';
-import type { Debug } from '../raft/types.js';
-import { type Clock, processClock } from './clock.js';
+import { attempt } from '../base/bugs.ts';
+import { printable } from '../base/printable.ts';
+import type { Debug } from '../raft/types.ts';
+import { type Clock, processClock } from './clock.ts';
 
 /** How many similar lines a shard prints in a row. Further ones are summarized. */
 const STREAK_MAX = 3;

@@ -1,10 +1,10 @@
 /** Encodes request chunks, and decodes outcomes and entry payloads. `native/src/state_machine/entry_payload.rs` has the layout. */
 
-import { protocolError } from '../base/errors.js';
-import { viewOf, wordAt } from '../disk/byte-cursor.js';
-import type { Argument, Encoded, NativeGroupTime } from '../native/addon.js';
-import type { Entry } from '../raft/types.js';
-import { RequestEncoder } from '../resp/codec/request-encoder.js';
+import { protocolError } from '../base/errors.ts';
+import { viewOf, wordAt } from '../disk/byte-cursor.ts';
+import type { Argument, Encoded, NativeGroupTime } from '../native/addon.ts';
+import type { Entry } from '../raft/types.ts';
+import { RequestEncoder } from '../resp/codec/request-encoder.ts';
 
 const OUTAGE_PENDING = 2;
 const PAYLOAD_HEADER_BYTES = 48;

@@ -1,8 +1,8 @@
-import { HoldfastError, NATIVE_CODES, postableBug } from '../base/errors.js';
-import { codeOf, messageOf } from '../base/kinds.js';
-import { DamageError, MovedError } from '../disk/durable-file.js';
-import { LOST_COMMIT } from './comparison.js';
-import type { Fault } from './protocol.js';
+import { HoldfastError, NATIVE_CODES, postableBug } from '../base/errors.ts';
+import { codeOf, messageOf } from '../base/kinds.ts';
+import { DamageError, MovedError } from '../disk/durable-file.ts';
+import { LOST_COMMIT } from './comparison.ts';
+import type { Fault } from './protocol.ts';
 
 /**
  * Converts an error that stops the store to a plain object that can be posted to another thread. If only a request has

@@ -1,9 +1,9 @@
 /** Helpers that inspect the replication progress of a leader's followers. */
-import { electorateOf, votersOf } from '../raft/configuration.js';
-import type { Electorate } from '../raft/quorum.js';
-import type { Raft } from '../raft/raft.js';
-import type { MemberId, Milliseconds } from '../raft/types.js';
-import type { ShardTransport } from './transport.js';
+import { electorateOf, votersOf } from '../raft/configuration.ts';
+import type { Electorate } from '../raft/quorum.ts';
+import type { Raft } from '../raft/raft.ts';
+import type { MemberId, Milliseconds } from '../raft/types.ts';
+import type { ShardTransport } from './transport.ts';
 
 /** A follower counts as caught up if it is missing at most this many bytes of committed entries (rule C3). */
 const BEHIND_BYTES_MAX = 1024 * 1024;

@@ -3,7 +3,7 @@
  * that time (section 2.6.4). 0 means unknown. On a leader with a long lease, the freshness lies in the future, at the
  * expiry of the lease (rule E14).
  */
-import type { Milliseconds } from '../raft/types.js';
+import type { Milliseconds } from '../raft/types.ts';
 
 /** Returns an upper bound on how stale the local copy of a shard is, or undefined if that is unknown. */
 export function stalenessOf(freshAt: Milliseconds, now: Milliseconds): Milliseconds | undefined {

@@ -1,7 +1,7 @@
-import type { ShardId } from '../engine/router.js';
-import type { Milliseconds } from '../raft/types.js';
-import type { Clock } from './clock.js';
-import type { ShardReport } from './protocol.js';
+import type { ShardId } from '../engine/router.ts';
+import type { Milliseconds } from '../raft/types.ts';
+import type { Clock } from './clock.ts';
+import type { ShardReport } from './protocol.ts';
 
 /** Leaders report twice a second. After this long without a report, the shard has no reachable leader. */
 const SILENT_MS = 3_000;

@@ -1,12 +1,12 @@
 /** Extends `protocol.ts` for partial replication. These messages and fields only occur with the `copies` option. */
 
 import type { MessagePort } from 'node:worker_threads';
-import type { LogEnd } from '../engine/partial-requests.js';
-import type { ShardId } from '../engine/router.js';
-import type { ShardMemory } from '../native/addon-partial.js';
-import type { MemberId } from '../raft/types.js';
-import type { SaveFormat } from '../rdb/partial-files.js';
-import type { MoveProgress, MoveStatus, PlacementStatus } from '../status/partial.js';
+import type { LogEnd } from '../engine/partial-requests.ts';
+import type { ShardId } from '../engine/router.ts';
+import type { ShardMemory } from '../native/addon-partial.ts';
+import type { MemberId } from '../raft/types.ts';
+import type { SaveFormat } from '../rdb/partial-files.ts';
+import type { MoveProgress, MoveStatus, PlacementStatus } from '../status/partial.ts';
 
 export type PartialModeRequest =
   /** A chunk of reads to forward to the leader (rule H2). Reads have their own sequence of request ids. */

@@ -1,33 +1,33 @@
 /** The messages between the threads of one peer. */
 
 import type { MessagePort } from 'node:worker_threads';
-import type { Durations } from '../base/histogram.js';
-import type { BootstrapRecord, SettledTerms, StoredIdentity } from '../disk/identity.js';
-import type { SiblingRequest } from '../engine/engine.js';
-import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
-import type { ShardId } from '../engine/router.js';
-import type { NativeAbandoned } from '../native/addon-log.js';
-import type { SecretKeys } from '../net/secret-keys.js';
-import type { TlsMaterial } from '../net/tls.js';
-import type { WorkerSettings } from '../options/open.js';
-import type { Electorate } from '../raft/quorum.js';
-import type { EntryId, MemberId, RaftStatus } from '../raft/types.js';
-import type { DiskWait } from '../status/disk-stall.js';
-import type { StoreEvents } from '../status/events.js';
-import type { PeerInfo } from '../status/opening.js';
-import type { Work } from '../status/progress.js';
-import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.js';
-import type { Target } from './archive/archive.js';
-import type { ShardProgress } from './archive/layout.js';
+import type { Durations } from '../base/histogram.ts';
+import type { BootstrapRecord, SettledTerms, StoredIdentity } from '../disk/identity.ts';
+import type { SiblingRequest } from '../engine/engine.ts';
+import type { MemberReply, MemberRequest } from '../engine/member-requests.ts';
+import type { ShardId } from '../engine/router.ts';
+import type { NativeAbandoned } from '../native/addon-log.ts';
+import type { SecretKeys } from '../net/secret-keys.ts';
+import type { TlsMaterial } from '../net/tls.ts';
+import type { WorkerSettings } from '../options/open.ts';
+import type { Electorate } from '../raft/quorum.ts';
+import type { EntryId, MemberId, RaftStatus } from '../raft/types.ts';
+import type { DiskWait } from '../status/disk-stall.ts';
+import type { StoreEvents } from '../status/events.ts';
+import type { PeerInfo } from '../status/opening.ts';
+import type { Work } from '../status/progress.ts';
+import type { RespPort, ShardStatus, StoreStatus, VersionStatus } from '../status/status.ts';
+import type { Target } from './archive/archive.ts';
+import type { ShardProgress } from './archive/layout.ts';
 import type {
   PartialModeEvent,
   PartialModeNotice,
   PartialModeRequest,
   PartialModeState,
   PartialModeVoteState,
-} from './partial-protocol.js';
-import type { ShardTimings } from './timings.js';
-import type { Unlisted } from './transport.js';
+} from './partial-protocol.ts';
+import type { ShardTimings } from './timings.ts';
+import type { Unlisted } from './transport.ts';
 
 /** The threads that send requests. Each has its own request ids and its own reply queue in the mailbox. */
 export const CallerId = { application: 0, respWorker: 1 } as const;

@@ -1,10 +1,10 @@
 /** What other code needs to read the AUX fields of a snapshot without loading it. `snapshot/snapshot-store.ts` writes them. */
-import { rethrowBug } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
-import { count, listOf, objectOf, optional, type Shape } from '../base/json-shape.js';
-import { messageOf } from '../base/kinds.js';
-import type { TermStart } from '../disk/log-history.js';
-import { decodeJson } from '../net/codec/json-body.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { count, listOf, objectOf, optional, type Shape } from '../base/json-shape.ts';
+import { messageOf } from '../base/kinds.ts';
+import type { TermStart } from '../disk/log-history.ts';
+import { decodeJson } from '../net/codec/json-body.ts';
 
 /** The AUX field that marks the empty snapshot written when a process stops hosting a shard. */
 export const DROPPED_FIELD = 'holdfast-dropped';

@@ -1,8 +1,8 @@
 /** Builds the public status of a store with a log, translating the shard worker's member ids into names. */
 
-import type { MemberId } from '../raft/types.js';
-import type { PeerStatus, StoreStatus } from '../status/status.js';
-import type { OpenedStatus, PeerInfo } from './protocol.js';
+import type { MemberId } from '../raft/types.ts';
+import type { PeerStatus, StoreStatus } from '../status/status.ts';
+import type { OpenedStatus, PeerInfo } from './protocol.ts';
 
 /** The options of this process that the status shows. */
 export interface OwnOptions {

@@ -1,20 +1,20 @@
 /** What the shards know about other peers, and how they send messages to them. */
 
-import type { BootstrapRecord } from '../disk/identity.js';
-import type { ShardId } from '../engine/router.js';
-import type { PageRequest } from '../native/addon-read-lease.js';
-import { encodeFrame, FrameKind } from '../net/codec/frame.js';
-import { encodeMessage } from '../net/codec/message-codec.js';
-import type { Hello } from '../net/handshake.js';
-import type { PeerConnection } from '../net/peer-link.js';
-import { type Configuration, memberIdOf, memberOf } from '../raft/configuration.js';
-import type { Heartbeat, HeartbeatReply, MemberId, Message, Milliseconds } from '../raft/types.js';
-import type { DiskWait } from '../status/disk-stall.js';
-import type { Work } from '../status/progress.js';
-import type { PeerStatus, RespPort } from '../status/status.js';
-import { type DigestReport, encodeDigestReport } from './comparison.js';
-import type { PartialModeReport } from './partial-protocol.js';
-import type { BackupReport, ShardReport } from './protocol.js';
+import type { BootstrapRecord } from '../disk/identity.ts';
+import type { ShardId } from '../engine/router.ts';
+import type { PageRequest } from '../native/addon-read-lease.ts';
+import { encodeFrame, FrameKind } from '../net/codec/frame.ts';
+import { encodeMessage } from '../net/codec/message-codec.ts';
+import type { Hello } from '../net/handshake.ts';
+import type { PeerConnection } from '../net/peer-link.ts';
+import { type Configuration, memberIdOf, memberOf } from '../raft/configuration.ts';
+import type { Heartbeat, HeartbeatReply, MemberId, Message, Milliseconds } from '../raft/types.ts';
+import type { DiskWait } from '../status/disk-stall.ts';
+import type { Work } from '../status/progress.ts';
+import type { PeerStatus, RespPort } from '../status/status.ts';
+import { type DigestReport, encodeDigestReport } from './comparison.ts';
+import type { PartialModeReport } from './partial-protocol.ts';
+import type { BackupReport, ShardReport } from './protocol.ts';
 
 /** What a process reports about its peer list, the addresses that its `peers` option resolves to. */
 export interface Listing {

@@ -3,7 +3,7 @@
  * `RangeError` for a value that is out of range. The message contains the name of the argument.
  */
 import { isDate, isMap, isUint8Array } from 'node:util/types';
-import type { Argument, Bytes } from '../native/addon.js';
+import type { Argument, Bytes } from '../native/addon.ts';
 
 /** A single item or an array. */
 export type OneOrMore<T> = T | readonly T[];

@@ -1,10 +1,10 @@
 /** Relates the error of an executor to the call that has failed. */
 
-import { isBug } from '../base/bugs.js';
-import { copyError, HoldfastError, internalError } from '../base/errors.js';
-import { native } from '../native/addon.js';
-import type { Request } from './executor.js';
-import { isOversized } from './request-size.js';
+import { isBug } from '../base/bugs.ts';
+import { copyError, HoldfastError, internalError } from '../base/errors.ts';
+import { native } from '../native/addon.ts';
+import type { Request } from './executor.ts';
+import { isOversized } from './request-size.ts';
 
 /** Longer keys are cut off in errors. */
 const KEY_BYTES_MAX = 200;

@@ -1,13 +1,13 @@
 /** Installs the typed methods on the classes of the client API, and builds requests. */
 
-import { HoldfastError, REDACTED, takesPassword } from '../base/errors.js';
-import type { Argument, Bytes, CommandFact } from '../native/addon.js';
-import { errorOfLine } from '../resp/codec/reply.js';
-import { argument, bytes } from './arguments.js';
-import type { AnyDefinition, Definition } from './definition.js';
-import type { Request } from './executor.js';
-import { factOf } from './facts.js';
-import { tooManyArguments } from './redis-style.js';
+import { HoldfastError, REDACTED, takesPassword } from '../base/errors.ts';
+import type { Argument, Bytes, CommandFact } from '../native/addon.ts';
+import { errorOfLine } from '../resp/codec/reply.ts';
+import { argument, bytes } from './arguments.ts';
+import type { AnyDefinition, Definition } from './definition.ts';
+import type { Request } from './executor.ts';
+import { factOf } from './facts.ts';
+import { tooManyArguments } from './redis-style.ts';
 
 /** The method that runs a definition. A symbol, so that it is not part of the public API. */
 export const RUN = Symbol('run');

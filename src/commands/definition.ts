@@ -1,5 +1,5 @@
 /** Definitions of typed methods: how arguments become a request, and how the reply becomes a result. */
-import type { Argument, ReplyValue } from '../native/addon.js';
+import type { Argument, ReplyValue } from '../native/addon.ts';
 
 /** A typed method, without the code that runs it. Both functions are pure. */
 export interface Definition<A extends readonly unknown[], R> {

@@ -7,7 +7,7 @@
  * - If a command fails, the promise rejects with its {@link HoldfastError}. In a transaction, the error is an
  *   item of the array of replies.
  */
-import type { HoldfastError } from '../base/errors.js';
+import type { HoldfastError } from '../base/errors.ts';
 import type {
   Argument,
   CommandFact,
@@ -15,9 +15,9 @@ import type {
   NativeHandle,
   ReplyEncoding,
   ReplyValue,
-} from '../native/addon.js';
-import type { LeaderReads } from './partial-reads.js';
-import type { Bulk } from './variants.js';
+} from '../native/addon.ts';
+import type { LeaderReads } from './partial-reads.ts';
+import type { Bulk } from './variants.ts';
 
 /** Lets the caller cancel a request that has not yet left this process. */
 export class Attempt {

@@ -1,6 +1,6 @@
 /** Finds rows of the native command table. */
 import { isUint8Array } from 'node:util/types';
-import { type Argument, type CommandFact, native } from '../native/addon.js';
+import { type Argument, type CommandFact, native } from '../native/addon.ts';
 
 let facts: ReadonlyMap<string, CommandFact> | undefined;
 

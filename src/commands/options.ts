@@ -1,6 +1,6 @@
 /** Encodes the options of commands: properties of an object become arguments. Unknown names throw. */
 
-import { isUrl } from '../base/kinds.js';
+import { isUrl } from '../base/kinds.ts';
 import {
   abortSignal,
   directory,
@@ -8,10 +8,10 @@ import {
   trueOrFalse,
   unknownName,
   unknownNames,
-} from '../base/option-checks.js';
-import type { Argument } from '../native/addon.js';
-import { argument, bytes, count, finite, instant, integer } from './arguments.js';
-import { optionsAreNoObject } from './redis-style.js';
+} from '../base/option-checks.ts';
+import type { Argument } from '../native/addon.ts';
+import { argument, bytes, count, finite, instant, integer } from './arguments.ts';
+import { optionsAreNoObject } from './redis-style.ts';
 
 /** Appends an option to the request. `token` is its name in upper case. */
 type OptionEncoder<V> = (argv: Argument[], value: V, token: string, name: string) => void;

@@ -1,5 +1,5 @@
-import type { Argument, Encoded, ReplyEncoding, ReplyValue } from '../native/addon.js';
-import type { RequestBatch } from './executor.js';
+import type { Argument, Encoded, ReplyEncoding, ReplyValue } from '../native/addon.ts';
+import type { RequestBatch } from './executor.ts';
 
 /** Runs a read on the leader of a shard, whatever its keys. Strings in the reply are Buffers. */
 export type ReadOnLeader = (shard: number, argv: readonly Argument[]) => Promise<ReplyValue>;

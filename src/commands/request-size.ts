@@ -1,5 +1,5 @@
-import type { Argument } from '../native/addon.js';
-import { errorOfLine } from '../resp/codec/reply.js';
+import type { Argument } from '../native/addon.ts';
+import { errorOfLine } from '../resp/codec/reply.ts';
 
 /** Maximum total size of a request's arguments. Redis applies this limit per argument (`proto-max-bulk-len`). */
 const ARGUMENTS_BYTES_MAX = 512 * 1024 * 1024;

@@ -2,9 +2,9 @@
  * Adds to the request of a script what only the process of its caller knows. Every peer runs the script, so the
  * request has to contain it. `native/src/command/script/caller.rs` reads the result.
  */
-import type { Argument } from '../native/addon.js';
-import { requestOf } from './client-api.js';
-import type { Request } from './executor.js';
+import type { Argument } from '../native/addon.ts';
+import { requestOf } from './client-api.ts';
+import type { Request } from './executor.ts';
 
 /** Matches the names of the commands that run a script. */
 export const RUNS_SCRIPT = /^(eval|evalsha|fcall)(_ro)?$/;

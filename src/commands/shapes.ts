@@ -4,9 +4,9 @@
  */
 
 import { isMap, isSet } from 'node:util/types';
-import { HoldfastError } from '../base/errors.js';
-import type { ReplyValue } from '../native/addon.js';
-import type { Bulk, Fields } from './variants.js';
+import { HoldfastError } from '../base/errors.ts';
+import type { ReplyValue } from '../native/addon.ts';
+import type { Bulk, Fields } from './variants.ts';
 
 function unexpected(expected: string, reply: ReplyValue): Error {
   const kind = reply === null ? 'null' : Array.isArray(reply) ? 'array' : typeof reply;

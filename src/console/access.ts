@@ -1,16 +1,16 @@
 /** The way of the console to the data of its store, as its ACL user. */
 import { randomUUID } from 'node:crypto';
-import { logBug } from '../base/bugs.js';
-import { HoldfastError, storeClosed } from '../base/errors.js';
-import { codeOf, messageOf } from '../base/kinds.js';
-import { type Grant, Permissions } from '../resp-server/users/permissions.js';
-import { TRUSTED } from '../resp-server/users/users.js';
-import type { Health } from '../status/health.js';
-import type { StoreInside } from '../store/monitoring/health-source.js';
-import type { Store } from '../store/store.js';
-import { Connection, fieldOf, isDenial, itemsOf } from './connection.js';
-import type { ConsoleOptions } from './options.js';
-import { scopeOf } from './read-only.js';
+import { logBug } from '../base/bugs.ts';
+import { HoldfastError, storeClosed } from '../base/errors.ts';
+import { codeOf, messageOf } from '../base/kinds.ts';
+import { type Grant, Permissions } from '../resp-server/users/permissions.ts';
+import { TRUSTED } from '../resp-server/users/users.ts';
+import type { Health } from '../status/health.ts';
+import type { StoreInside } from '../store/monitoring/health-source.ts';
+import type { Store } from '../store/store.ts';
+import { Connection, fieldOf, isDenial, itemsOf } from './connection.ts';
+import type { ConsoleOptions } from './options.ts';
+import { scopeOf } from './read-only.ts';
 
 /** The parts of a store that the console reads. */
 export type Inside = StoreInside<Store>;

@@ -1,6 +1,6 @@
 /** Converts bytes to their forms in the API. */
 import { isUtf8 } from 'node:buffer';
-import type { Bytes, Excerpt } from './protocol.js';
+import type { Bytes, Excerpt } from './protocol.ts';
 
 /** The longest character of UTF-8. */
 export const CHARACTER_BYTES_MAX = 4;

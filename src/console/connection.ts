@@ -1,9 +1,9 @@
 /** A connection of the console as a Redis client, so that its commands pass the same checks as those of any client. */
 import type { Duplex } from 'node:stream';
-import { tagOf } from '../base/error-tags.js';
-import { HoldfastError } from '../base/errors.js';
-import type { ReplyValue } from '../native/addon.js';
-import { RespClient } from '../resp/client/resp-client.js';
+import { tagOf } from '../base/error-tags.ts';
+import { HoldfastError } from '../base/errors.ts';
+import type { ReplyValue } from '../native/addon.ts';
+import { RespClient } from '../resp/client/resp-client.ts';
 
 /** A reply is decoded in one step on the application's thread, so its size must be limited. */
 export const REPLY_BYTES_MAX = 2 * 1024 * 1024;

@@ -1,9 +1,9 @@
 /** Checks the body of a request. Its types in `protocol.ts` are only what the page promises. */
 
-import { HoldfastError } from '../base/errors.js';
-import { isMisuse } from '../base/kinds.js';
-import { object, oneOf, whole } from '../base/option-checks.js';
-import { REQUEST_BYTES_MAX } from './protocol.js';
+import { HoldfastError } from '../base/errors.ts';
+import { isMisuse } from '../base/kinds.ts';
+import { object, oneOf, whole } from '../base/option-checks.ts';
+import { REQUEST_BYTES_MAX } from './protocol.ts';
 
 /** Redis can have more databases than a store. */
 const DATABASE_MAX = 65_535;

@@ -1,7 +1,7 @@
 /** The options of the console. */
 import type { IncomingMessage } from 'node:http';
-import { object, text, trueOrFalse, unknownNames } from '../base/option-checks.js';
-import { warnIfMissing } from '../options/missing-values.js';
+import { object, text, trueOrFalse, unknownNames } from '../base/option-checks.ts';
+import { warnIfMissing } from '../options/missing-values.ts';
 
 /** A host name or an IP address, and an optional port. */
 export const HOST = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i;

@@ -7,8 +7,8 @@
  * fails has a status of 400 or above and a {@link Failure} as its body. A stream can also end with a {@link FailedLine}.
  */
 
-import type { AskedPeer, ClusterStatus } from '../status/cluster.js';
-import type { Problem } from '../status/problems.js';
+import type { AskedPeer, ClusterStatus } from '../status/cluster.ts';
+import type { Problem } from '../status/problems.ts';
 
 /** The directory of the API, relative to the page. The server redirects `/base` to `/base/`. */
 export const API_PATH = 'api/';

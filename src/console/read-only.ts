@@ -1,9 +1,9 @@
 /** Which commands the command line runs. The decision comes from the command table, so it covers new commands. */
-import { factOf } from '../commands/facts.js';
-import { excerpt, nameOf } from '../resp-server/command.js';
-import { CATALOG, type Description } from '../resp-server/reference/catalog.js';
-import { descriptionOf } from '../resp-server/reference/requests.js';
-import type { CommandHelp } from './protocol.js';
+import { factOf } from '../commands/facts.ts';
+import { excerpt, nameOf } from '../resp-server/command.ts';
+import { CATALOG, type Description } from '../resp-server/reference/catalog.ts';
+import { descriptionOf } from '../resp-server/reference/requests.ts';
+import type { CommandHelp } from './protocol.ts';
 
 /** What a request shows without regard to the patterns of its user. */
 export type Scope = 'keys' | 'channels' | 'keys and channels';

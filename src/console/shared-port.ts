@@ -5,12 +5,12 @@
  */
 import { closeSync } from 'node:fs';
 import { join } from 'node:path';
-import { rethrowBug } from '../base/bugs.js';
-import { digestOf } from '../base/digest.js';
-import { lockUnlessTaken } from '../native/file-lock.js';
-import type { Address } from '../net/address.js';
-import { OPEN_OR_CREATE } from '../platform/files.js';
-import { openPrivateSync } from '../platform/private-files.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { digestOf } from '../base/digest.ts';
+import { lockUnlessTaken } from '../native/file-lock.ts';
+import type { Address } from '../net/address.ts';
+import { OPEN_OR_CREATE } from '../platform/files.ts';
+import { openPrivateSync } from '../platform/private-files.ts';
 
 /** The right to listen on an address. It is the lock of a file, so the kernel releases it if the process is killed. */
 export class SharedPort {

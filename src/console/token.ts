@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { closeSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { sleep } from '../base/timers.js';
-import { hideFromGit } from '../disk/directory-lock.js';
-import { enterDataDirectory, fileError } from '../disk/durable-file.js';
-import { lockUnlessTaken } from '../native/file-lock.js';
-import { OPEN_OR_CREATE } from '../platform/files.js';
-import { openPrivateSync } from '../platform/private-files.js';
+import { sleep } from '../base/timers.ts';
+import { hideFromGit } from '../disk/directory-lock.ts';
+import { enterDataDirectory, fileError } from '../disk/durable-file.ts';
+import { lockUnlessTaken } from '../native/file-lock.ts';
+import { OPEN_OR_CREATE } from '../platform/files.ts';
+import { openPrivateSync } from '../platform/private-files.ts';
 
 const TOKEN_BYTES = 24;
 /** The file in a data directory that keeps the token, so that an open page still works after a restart. */

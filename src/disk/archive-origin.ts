@@ -1,7 +1,7 @@
 /** What a bootstrap record says about the archive from which its cluster has started (rules B1 to B11). */
-import { boolean, count, listOf, objectOf, optional } from '../base/json-shape.js';
-import type { EntryId, LogIndex, Term } from '../raft/types.js';
-import { ENTRY_ID } from './entry-id-shape.js';
+import { boolean, count, listOf, objectOf, optional } from '../base/json-shape.ts';
+import type { EntryId, LogIndex, Term } from '../raft/types.ts';
+import { ENTRY_ID } from './entry-id-shape.ts';
 
 /** A state of one shard in an archive. */
 export interface RestorePoint {

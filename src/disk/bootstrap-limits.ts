@@ -1,4 +1,4 @@
-import { checkLimits } from '../native/collection-limits.js';
+import { checkLimits } from '../native/collection-limits.ts';
 
 /** Limits for the encodings of collections, by name. */
 export type BootstrapLimits = Readonly<Record<string, number>>;

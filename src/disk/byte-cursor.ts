@@ -1,4 +1,4 @@
-import { protocolError } from '../base/errors.js';
+import { protocolError } from '../base/errors.ts';
 
 const HIGH_WORD = 2 ** 32;
 

@@ -2,17 +2,17 @@ import { closeSync, ftruncateSync, openSync, readdirSync, writeSync } from 'node
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
-import { attempt, logBug, rethrowBug } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
-import { codeOf } from '../base/kinds.js';
-import { shortageOf } from '../base/shortage.js';
-import { describeErrno } from '../base/system-error.js';
-import { native } from '../native/addon.js';
-import { isLockTaken, lockUnlessTaken } from '../native/file-lock.js';
-import { OPEN_OR_CREATE, sleepSync } from '../platform/files.js';
-import { accessError } from '../platform/ownership.js';
-import { openPrivateSync, readPrivateSync } from '../platform/private-files.js';
-import { mayBeOnOtherKernel, pidNamespace, processStart } from '../platform/system.js';
+import { attempt, logBug, rethrowBug } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { codeOf } from '../base/kinds.ts';
+import { shortageOf } from '../base/shortage.ts';
+import { describeErrno } from '../base/system-error.ts';
+import { native } from '../native/addon.ts';
+import { isLockTaken, lockUnlessTaken } from '../native/file-lock.ts';
+import { OPEN_OR_CREATE, sleepSync } from '../platform/files.ts';
+import { accessError } from '../platform/ownership.ts';
+import { openPrivateSync, readPrivateSync } from '../platform/private-files.ts';
+import { mayBeOnOtherKernel, pidNamespace, processStart } from '../platform/system.ts';
 import {
   enterDataDirectory,
   fileError,
@@ -20,9 +20,9 @@ import {
   movedError,
   type OpenFile,
   replaceFile,
-} from './durable-file.js';
-import { shardDirectory } from './identity.js';
-import { keepHeadroom } from './log-headroom.js';
+} from './durable-file.ts';
+import { shardDirectory } from './identity.ts';
+import { keepHeadroom } from './log-headroom.ts';
 
 const fileName = 'lock';
 /** The last line of the lock file. `openShared` helps only if the same thread has the lock. */

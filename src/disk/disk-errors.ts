@@ -1,10 +1,10 @@
 /** The messages for the failures of native log files. */
 
-import { isBug } from '../base/bugs.js';
-import { HoldfastError, internalError } from '../base/errors.js';
-import { systemError } from '../base/system-error.js';
-import type { NativeDiskFailure } from '../native/addon-disk.js';
-import { corrupt, fileError, movedError, newerFormat } from './durable-file.js';
+import { isBug } from '../base/bugs.ts';
+import { HoldfastError, internalError } from '../base/errors.ts';
+import { systemError } from '../base/system-error.ts';
+import type { NativeDiskFailure } from '../native/addon-disk.ts';
+import { corrupt, fileError, movedError, newerFormat } from './durable-file.ts';
 
 /** Returns the error that the application sees. */
 export function diskError({ failure, path, text, number }: NativeDiskFailure): HoldfastError {

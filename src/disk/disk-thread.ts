@@ -3,16 +3,16 @@
  * log to that thread and back without this module. It opens and closes logs, stores the entry ids of snapshots, and reports failures.
  */
 
-import { HoldfastError } from '../base/errors.js';
-import { addDuration, type Durations } from '../base/histogram.js';
-import { limits } from '../base/limits.js';
-import type { Shortage } from '../base/shortage.js';
-import { type Deferred, deferred } from '../base/wait.js';
-import { native } from '../native/addon.js';
-import type { NativeDisk, NativeDiskEvent, NativeLogContent, NativeLogQueue } from '../native/addon-disk.js';
-import { listenForWakeUps } from '../native/wake-up-socket.js';
-import type { EntryId, LogIndex } from '../raft/types.js';
-import { diskError, onLogFiles } from './disk-errors.js';
+import { HoldfastError } from '../base/errors.ts';
+import { addDuration, type Durations } from '../base/histogram.ts';
+import { limits } from '../base/limits.ts';
+import type { Shortage } from '../base/shortage.ts';
+import { type Deferred, deferred } from '../base/wait.ts';
+import { native } from '../native/addon.ts';
+import type { NativeDisk, NativeDiskEvent, NativeLogContent, NativeLogQueue } from '../native/addon-disk.ts';
+import { listenForWakeUps } from '../native/wake-up-socket.ts';
+import type { EntryId, LogIndex } from '../raft/types.ts';
+import { diskError, onLogFiles } from './disk-errors.ts';
 import {
   contentOf,
   hasSnapshot,
@@ -22,7 +22,7 @@ import {
   nativeOptions,
   nativeRecord,
   type WriteOptions,
-} from './log-content.js';
+} from './log-content.ts';
 
 /** A longer gap between two checks of the progress means that the process was paused, including its disk thread. */
 const CHECK_GAP_MS_MAX = 500;

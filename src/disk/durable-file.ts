@@ -13,12 +13,12 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { isBug } from '../base/bugs.js';
-import { HoldfastError, internalError } from '../base/errors.js';
-import { codeOf, messageOf } from '../base/kinds.js';
-import { fsyncDirectorySync, isSameFile, renameSync, userId } from '../platform/files.js';
-import { checkDataDirectory } from '../platform/ownership.js';
-import { mkdirPrivateSync, openPrivateSync } from '../platform/private-files.js';
+import { isBug } from '../base/bugs.ts';
+import { HoldfastError, internalError } from '../base/errors.ts';
+import { codeOf, messageOf } from '../base/kinds.ts';
+import { fsyncDirectorySync, isSameFile, renameSync, userId } from '../platform/files.ts';
+import { checkDataDirectory } from '../platform/ownership.ts';
+import { mkdirPrivateSync, openPrivateSync } from '../platform/private-files.ts';
 
 /** Writes all of `bytes` at `position`. */
 export function writeAll(fd: number, bytes: Uint8Array, position: number): void {

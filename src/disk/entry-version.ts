@@ -1,7 +1,7 @@
 /** Refuses cluster versions that this release does not support (rules V3 and V5). */
-import { HoldfastError } from '../base/errors.js';
-import { decodeConfiguration } from '../raft/configuration.js';
-import type { Entry } from '../raft/types.js';
+import { HoldfastError } from '../base/errors.ts';
+import { decodeConfiguration } from '../raft/configuration.ts';
+import type { Entry } from '../raft/types.ts';
 
 /** The cluster versions that a release supports. */
 export interface VersionRange {

@@ -1,8 +1,8 @@
 import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt } from '../base/bugs.js';
-import { limits } from '../base/limits.js';
-import { freeBytesOf } from './durable-file.js';
+import { attempt } from '../base/bugs.ts';
+import { limits } from '../base/limits.ts';
+import { freeBytesOf } from './durable-file.ts';
 
 /** The file of `native/src/disk/reserve.rs`, which refills it at the next start. */
 const RESERVE_FILE = 'reserve';

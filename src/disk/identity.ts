@@ -7,25 +7,25 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { attempt, logBug, rethrowBug } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
-import { parseJson } from '../base/json-shape.js';
-import { codeOf } from '../base/kinds.js';
-import { SHORTAGE_RETRY_MS, shortageOf } from '../base/shortage.js';
-import { clearTimeout, setTimeout } from '../base/timers.js';
-import { native } from '../native/addon.js';
-import type { LogPosition } from '../native/addon-disk.js';
-import { retryWhileBusySync } from '../platform/files.js';
-import { readBootId } from '../platform/system.js';
+import { attempt, logBug, rethrowBug } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { parseJson } from '../base/json-shape.ts';
+import { codeOf } from '../base/kinds.ts';
+import { SHORTAGE_RETRY_MS, shortageOf } from '../base/shortage.ts';
+import { clearTimeout, setTimeout } from '../base/timers.ts';
+import { native } from '../native/addon.ts';
+import type { LogPosition } from '../native/addon-disk.ts';
+import { retryWhileBusySync } from '../platform/files.ts';
+import { readBootId } from '../platform/system.ts';
 import {
   type FirstShardRecovery,
   type Member,
   memberIdOf,
   type PlacementTable,
-} from '../raft/configuration.js';
-import type { Term, Timers } from '../raft/types.js';
-import type { ArchiveOrigin } from './archive-origin.js';
-import { type BootstrapLimits, differingLimit } from './bootstrap-limits.js';
+} from '../raft/configuration.ts';
+import type { Term, Timers } from '../raft/types.ts';
+import type { ArchiveOrigin } from './archive-origin.ts';
+import { type BootstrapLimits, differingLimit } from './bootstrap-limits.ts';
 import {
   beyondRepair,
   corrupt,
@@ -38,11 +38,11 @@ import {
   replaceFile,
   syncDirectory,
   unlessCorrupt,
-} from './durable-file.js';
-import { refuseNewer, type VersionRange } from './entry-version.js';
-import { LogFile, readWatermark } from './log-file.js';
-import { lostName, moveLostFiles } from './lost-files.js';
-import { IDENTITY_FILE, refuseUnknownNames } from './needed-files.js';
+} from './durable-file.ts';
+import { refuseNewer, type VersionRange } from './entry-version.ts';
+import { LogFile, readWatermark } from './log-file.ts';
+import { lostName, moveLostFiles } from './lost-files.ts';
+import { IDENTITY_FILE, refuseUnknownNames } from './needed-files.ts';
 
 /** The directory inside a data directory in which a new store is created from an RDB file. */
 export const RECOVERY_STAGING = 'recovering';

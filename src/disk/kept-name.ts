@@ -1,10 +1,10 @@
 /** The name that a data directory keeps for a discovered process without the option `name`. */
 import { closeSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { openPrivateSync } from '../platform/private-files.js';
-import { hideFromGit } from './directory-lock.js';
-import { enterDataDirectory, fileError, unlessCorrupt } from './durable-file.js';
-import { readName } from './identity.js';
+import { openPrivateSync } from '../platform/private-files.ts';
+import { hideFromGit } from './directory-lock.ts';
+import { enterDataDirectory, fileError, unlessCorrupt } from './durable-file.ts';
+import { readName } from './identity.ts';
 
 const fileName = 'name';
 

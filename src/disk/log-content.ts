@@ -1,20 +1,20 @@
 /** What goes into the log of a shard, and what comes out of it. The file format is in `native/src/disk/`. */
 
-import { limits } from '../base/limits.js';
+import { limits } from '../base/limits.ts';
 import type {
   NativeLogContent,
   NativeLogLocation,
   NativeNewEntry,
   NativeRecord,
   NativeWriteOptions,
-} from '../native/addon-disk.js';
-import { readBootId } from '../platform/system.js';
-import { entryKindCode } from '../raft/native-log.js';
-import type { Entry, EntryId, HardState } from '../raft/types.js';
-import { isPresent } from './durable-file.js';
-import { checkEntryVersions, type VersionRange } from './entry-version.js';
-import { snapshotPath } from './snapshot-files.js';
-import { StoredEntries } from './stored-entries.js';
+} from '../native/addon-disk.ts';
+import { readBootId } from '../platform/system.ts';
+import { entryKindCode } from '../raft/native-log.ts';
+import type { Entry, EntryId, HardState } from '../raft/types.ts';
+import { isPresent } from './durable-file.ts';
+import { checkEntryVersions, type VersionRange } from './entry-version.ts';
+import { snapshotPath } from './snapshot-files.ts';
+import { StoredEntries } from './stored-entries.ts';
 
 /** When a write counts as durable. `always`: after a sync. `everysec`: after the write, with a sync within a second. */
 export type FsyncMode = 'always' | 'everysec';

@@ -1,9 +1,9 @@
 /** Blocking access to the log of a shard, for the start of a store and for the tools that work on a stopped one. */
-import { native } from '../native/addon.js';
-import type { NativeLogFile, TestDevice, Watermark } from '../native/addon-disk.js';
-import type { EntryId, LogIndex } from '../raft/types.js';
-import { onLogFiles } from './disk-errors.js';
-import { makeDirectory } from './durable-file.js';
+import { native } from '../native/addon.ts';
+import type { NativeLogFile, TestDevice, Watermark } from '../native/addon-disk.ts';
+import type { EntryId, LogIndex } from '../raft/types.ts';
+import { onLogFiles } from './disk-errors.ts';
+import { makeDirectory } from './durable-file.ts';
 import {
   contentOf,
   hasSnapshot,
@@ -13,7 +13,7 @@ import {
   nativeOptions,
   nativeRecord,
   type WriteOptions,
-} from './log-content.js';
+} from './log-content.ts';
 
 /** Options of a {@link LogFile}. */
 export interface LogFileOptions extends Omit<LogLocation, 'dir'>, WriteOptions {

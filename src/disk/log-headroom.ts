@@ -5,13 +5,13 @@
 import { type BigIntStats, statSync } from 'node:fs';
 import { stat, statfs } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { HoldfastError } from '../base/errors.js';
-import { codeOf } from '../base/kinds.js';
-import { limits } from '../base/limits.js';
-import { native } from '../native/addon.js';
-import { type Writable, writeAll } from '../platform/new-file.js';
-import { isDataDirectory } from '../platform/ownership.js';
-import { freeBytesIn } from './durable-file.js';
+import { HoldfastError } from '../base/errors.ts';
+import { codeOf } from '../base/kinds.ts';
+import { limits } from '../base/limits.ts';
+import { native } from '../native/addon.ts';
+import { type Writable, writeAll } from '../platform/new-file.ts';
+import { isDataDirectory } from '../platform/ownership.ts';
+import { freeBytesIn } from './durable-file.ts';
 
 /** The largest part of a file system that is kept free, so that a small volume still has room for saves. */
 const SHARE_MAX = 1 / 8;

@@ -3,8 +3,8 @@
  * the newer one. That says nothing about a copied directory, in which every start raises the term and appends entries.
  */
 import { crc32 } from 'node:zlib';
-import type { EntryId } from '../raft/types.js';
-import type { StoredEntries } from './stored-entries.js';
+import type { EntryId } from '../raft/types.ts';
+import type { StoredEntries } from './stored-entries.ts';
 
 /** The first entry of a term. Its CRC-32 tells apart two copies that have used the same term, and is 0 or missing if unknown. */
 export type TermStart = EntryId & { readonly crc?: number | undefined };

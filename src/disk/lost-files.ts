@@ -1,7 +1,7 @@
 /** The directories in which a repair or a recovery keeps the files that it replaces. */
 import { join } from 'node:path';
-import { renameSync } from '../platform/files.js';
-import { fileError, makeDirectory, syncDirectory } from './durable-file.js';
+import { renameSync } from '../platform/files.ts';
+import { fileError, makeDirectory, syncDirectory } from './durable-file.ts';
 
 /** Matches the name of such a directory. */
 export const lostName = /^lost-[0-9TZ]+$/;

@@ -1,8 +1,8 @@
 /** The files without which a store cannot start, and their names. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
+import { attempt } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
 
 /** The file contains JSON. With that ending, tools such as nodemon would restart the application at each write. */
 export const IDENTITY_FILE = 'identity';

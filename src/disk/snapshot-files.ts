@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { closeSync, existsSync, readdirSync, readSync, type Stats, statSync, utimesSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { attempt } from '../base/bugs.js';
-import { removeLeftover } from '../platform/files.js';
-import { openPrivateSync } from '../platform/private-files.js';
-import type { EntryId } from '../raft/types.js';
-import { fileError, KnownDirectory, makeDirectory } from './durable-file.js';
-import { NEEDED_FILES, namePattern } from './needed-files.js';
+import { attempt } from '../base/bugs.ts';
+import { removeLeftover } from '../platform/files.ts';
+import { openPrivateSync } from '../platform/private-files.ts';
+import type { EntryId } from '../raft/types.ts';
+import { fileError, KnownDirectory, makeDirectory } from './durable-file.ts';
+import { NEEDED_FILES, namePattern } from './needed-files.ts';
 
 /** A complete and durable snapshot file. */
 export interface SnapshotFile {

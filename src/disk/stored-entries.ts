@@ -1,7 +1,7 @@
-import type { NativeLogEntries } from '../native/addon-disk.js';
-import { entryOf } from '../raft/log.js';
-import type { Entry, LogIndex, Term } from '../raft/types.js';
-import { onLogFiles } from './disk-errors.js';
+import type { NativeLogEntries } from '../native/addon-disk.ts';
+import { entryOf } from '../raft/log.ts';
+import type { Entry, LogIndex, Term } from '../raft/types.ts';
+import { onLogFiles } from './disk-errors.ts';
 
 /**
  * The entries after the base of a log that was just read. They stay on disk, because there can be millions (rule R11).

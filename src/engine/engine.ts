@@ -2,25 +2,25 @@
 
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
-import type { HoldfastError } from '../base/errors.js';
-import { METER, Meter } from '../commands/api/meter.js';
-import { installMetered } from '../commands/api/metered-reads.js';
-import { type Backend, ReadOnlyCommands } from '../commands/api/sync.js';
-import type { EncodedExecutor, Executor } from '../commands/executor.js';
-import type { Reader } from '../commands/feeds/local-sources.js';
-import type { Sources } from '../commands/feeds/sources.js';
-import type { Bulk } from '../commands/variants.js';
-import type { Argument, ReplyValue } from '../native/addon.js';
-import type { ReadHandle } from '../native/read-handle.js';
-import type { Address } from '../net/address.js';
-import type { PeerKind } from '../net/handshake.js';
-import type { PeerCredentials } from '../net/tls.js';
-import type { ClusterMetrics } from '../status/metrics.js';
-import type { Work } from '../status/progress.js';
-import type { RespPort, StoreStatus } from '../status/status.js';
-import type { LoadOptions, LoadResult } from './load.js';
-import type { MemberReply, MemberRequest } from './member-requests.js';
-import type { Saves } from './saves.js';
+import type { HoldfastError } from '../base/errors.ts';
+import { METER, Meter } from '../commands/api/meter.ts';
+import { installMetered } from '../commands/api/metered-reads.ts';
+import { type Backend, ReadOnlyCommands } from '../commands/api/sync.ts';
+import type { EncodedExecutor, Executor } from '../commands/executor.ts';
+import type { Reader } from '../commands/feeds/local-sources.ts';
+import type { Sources } from '../commands/feeds/sources.ts';
+import type { Bulk } from '../commands/variants.ts';
+import type { Argument, ReplyValue } from '../native/addon.ts';
+import type { ReadHandle } from '../native/read-handle.ts';
+import type { Address } from '../net/address.ts';
+import type { PeerKind } from '../net/handshake.ts';
+import type { PeerCredentials } from '../net/tls.ts';
+import type { ClusterMetrics } from '../status/metrics.ts';
+import type { Work } from '../status/progress.ts';
+import type { RespPort, StoreStatus } from '../status/status.ts';
+import type { LoadOptions, LoadResult } from './load.ts';
+import type { MemberReply, MemberRequest } from './member-requests.ts';
+import type { Saves } from './saves.ts';
 
 /** Synchronous reads that the metrics count. A `Keyspace` does not pay for this. */
 class MeteredReads<B extends Bulk> extends ReadOnlyCommands<B> {

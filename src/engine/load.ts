@@ -2,19 +2,19 @@
 
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { HoldfastError } from '../base/errors.js';
-import { limits } from '../base/limits.js';
-import { trueOrFalse } from '../base/option-checks.js';
-import { nextTurn, performance } from '../base/timers.js';
-import { Waiters } from '../base/wait.js';
-import { checkNames, checkPath } from '../commands/options.js';
-import { native } from '../native/addon.js';
-import { type Consistency, consistencyOf, consistencyOfFile } from '../rdb/consistency.js';
-import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
-import { resultOf, translated, whenFree } from '../rdb/native-jobs.js';
-import { readableTwice } from '../rdb/twice.js';
-import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.js';
-import { type ShardId, shardOfSlot } from './router.js';
+import { HoldfastError } from '../base/errors.ts';
+import { limits } from '../base/limits.ts';
+import { trueOrFalse } from '../base/option-checks.ts';
+import { nextTurn, performance } from '../base/timers.ts';
+import { Waiters } from '../base/wait.ts';
+import { checkNames, checkPath } from '../commands/options.ts';
+import { native } from '../native/addon.ts';
+import { type Consistency, consistencyOf, consistencyOfFile } from '../rdb/consistency.ts';
+import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.ts';
+import { resultOf, translated, whenFree } from '../rdb/native-jobs.ts';
+import { readableTwice } from '../rdb/twice.ts';
+import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.ts';
+import { type ShardId, shardOfSlot } from './router.ts';
 
 /** Size of the pending requests above which reading waits. */
 const PENDING_BYTES_MAX = 4 * 1024 * 1024;

@@ -1,15 +1,15 @@
 /** What `store.members` and the command line can ask of a cluster, and the replies. */
 
-import type { Departure } from '../raft/configuration.js';
-import type { MemberId } from '../raft/types.js';
-import type { Work } from '../status/progress.js';
+import type { Departure } from '../raft/configuration.ts';
+import type { MemberId } from '../raft/types.ts';
+import type { Work } from '../status/progress.ts';
 import type {
   PartialModeDone,
   PartialModeRecovery,
   PartialModeWaiting,
   RecoverShardsRequest,
   SurveyRequest,
-} from './partial-requests.js';
+} from './partial-requests.ts';
 
 /** A request to the leader of shard 0. */
 export type MemberRequest =

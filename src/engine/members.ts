@@ -1,17 +1,17 @@
 /** `store.members`: lists and changes the members of a cluster. */
 
-import { HoldfastError } from '../base/errors.js';
-import { stopwatchMs } from '../base/histogram.js';
-import { text, trueOrFalse } from '../base/option-checks.js';
-import { clearTimeout, setTimeout, sleep } from '../base/timers.js';
-import { checkNames } from '../commands/options.js';
-import { parseAddress } from '../net/address.js';
-import { memberRows } from '../status/peers.js';
-import { ProgressWatch } from '../status/progress.js';
-import type { PeerStatus } from '../status/status.js';
-import type { Done, MemberChange, MemberReply, MemberRequest } from './member-requests.js';
-import { MoveWatch } from './partial/move-watch.js';
-import { recoverShards } from './partial-requests.js';
+import { HoldfastError } from '../base/errors.ts';
+import { stopwatchMs } from '../base/histogram.ts';
+import { text, trueOrFalse } from '../base/option-checks.ts';
+import { clearTimeout, setTimeout, sleep } from '../base/timers.ts';
+import { checkNames } from '../commands/options.ts';
+import { parseAddress } from '../net/address.ts';
+import { memberRows } from '../status/peers.ts';
+import { ProgressWatch } from '../status/progress.ts';
+import type { PeerStatus } from '../status/status.ts';
+import type { Done, MemberChange, MemberReply, MemberRequest } from './member-requests.ts';
+import { MoveWatch } from './partial/move-watch.ts';
+import { recoverShards } from './partial-requests.ts';
 
 const ASK_EVERY_MS = 100;
 const BEGUN = { hasBegun: true };

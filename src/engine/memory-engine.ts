@@ -1,17 +1,17 @@
 /** A store without a log. */
 
-import { storeClosed } from '../base/errors.js';
-import { BlockedClients } from '../commands/blocking/blocked-clients.js';
-import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
-import type { Bulk } from '../commands/variants.js';
-import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
-import { answered } from '../native/answered.js';
-import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
-import type { CheckedOptions } from '../options/open.js';
-import { Jobs } from '../rdb/native-jobs.js';
-import type { ShardStatus } from '../status/status.js';
-import { type Engine, StoreReads } from './engine.js';
-import { mergeFile } from './load.js';
+import { storeClosed } from '../base/errors.ts';
+import { BlockedClients } from '../commands/blocking/blocked-clients.ts';
+import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.ts';
+import type { Bulk } from '../commands/variants.ts';
+import { type NativeHandle, native, type ReplyValue } from '../native/addon.ts';
+import { answered } from '../native/answered.ts';
+import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.ts';
+import type { CheckedOptions } from '../options/open.ts';
+import { Jobs } from '../rdb/native-jobs.ts';
+import type { ShardStatus } from '../status/status.ts';
+import { type Engine, StoreReads } from './engine.ts';
+import { mergeFile } from './load.ts';
 
 /** No other release reads this data. */
 const VERSION = native.clusterVersions.newest;

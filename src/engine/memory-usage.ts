@@ -1,6 +1,6 @@
-import { native } from '../native/addon.js';
-import type { MemoryUsage } from '../status/problems.js';
-import { largestShardOf } from './partial/shard-memory.js';
+import { native } from '../native/addon.ts';
+import type { MemoryUsage } from '../status/problems.ts';
+import { largestShardOf } from './partial/shard-memory.ts';
 
 /**
  * Returns the memory usage, or undefined without a limit. Unlike the full metrics, it takes no segment locks, so a

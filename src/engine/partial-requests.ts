@@ -1,8 +1,8 @@
 /** What the option `copies` adds to `member-requests.ts`. Without it, these requests and fields never occur. */
-import type { ShardRecovery } from '../raft/configuration.js';
-import type { EntryId, MemberId } from '../raft/types.js';
-import type { PendingMoves } from '../status/partial.js';
-import type { Done, MemberRequest, RecoverRequest } from './member-requests.js';
+import type { ShardRecovery } from '../raft/configuration.ts';
+import type { EntryId, MemberId } from '../raft/types.ts';
+import type { PendingMoves } from '../status/partial.ts';
+import type { Done, MemberRequest, RecoverRequest } from './member-requests.ts';
 
 /**
  * A request for a recovery changes nothing if shard 0 has its majority. Its reply contains the `plan` for a

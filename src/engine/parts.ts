@@ -1,14 +1,14 @@
 /** How `Store` uses the parts of an `Engine` that only some kinds of store have. */
-import { HoldfastError } from '../base/errors.js';
-import { localSources } from '../commands/feeds/local-sources.js';
-import type { Sources } from '../commands/feeds/sources.js';
-import { native } from '../native/addon.js';
-import { NO_READS } from '../native/read-handle.js';
-import type { StoreStatus } from '../status/status.js';
-import { type Engine, type LocalData, StoreReads } from './engine.js';
-import type { LoadOptions, LoadResult } from './load.js';
-import type { MemberReply, MemberRequest } from './member-requests.js';
-import { type Feature, refusalOf } from './refusals.js';
+import { HoldfastError } from '../base/errors.ts';
+import { localSources } from '../commands/feeds/local-sources.ts';
+import type { Sources } from '../commands/feeds/sources.ts';
+import { native } from '../native/addon.ts';
+import { NO_READS } from '../native/read-handle.ts';
+import type { StoreStatus } from '../status/status.ts';
+import { type Engine, type LocalData, StoreReads } from './engine.ts';
+import type { LoadOptions, LoadResult } from './load.ts';
+import type { MemberReply, MemberRequest } from './member-requests.ts';
+import { type Feature, refusalOf } from './refusals.ts';
 
 /** Passes a call of `Store` to the part of the engine that serves it. Throws `NOT_PEER` or `NOT_SUPPORTED` if there is none. */
 export class EngineParts {

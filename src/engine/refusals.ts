@@ -1,6 +1,6 @@
 /** The errors for calls that need a part of `Engine` which this kind of store does not have. */
-import { HoldfastError } from '../base/errors.js';
-import type { Engine } from './engine.js';
+import { HoldfastError } from '../base/errors.ts';
+import type { Engine } from './engine.ts';
 
 /** What a call needs, with the reason why a store on Redis lacks it and what to use instead. */
 const LACKS_OF_REDIS = {

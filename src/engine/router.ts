@@ -3,10 +3,10 @@
  * same one.
  */
 
-import { HoldfastError } from '../base/errors.js';
-import type { Request } from '../commands/executor.js';
-import { type Argument, type CommandFact, native } from '../native/addon.js';
-import { errorOfLine } from '../resp/codec/reply.js';
+import { HoldfastError } from '../base/errors.ts';
+import type { Request } from '../commands/executor.ts';
+import { type Argument, type CommandFact, native } from '../native/addon.ts';
+import { errorOfLine } from '../resp/codec/reply.ts';
 
 /** The number of a shard, starting at 0. */
 export type ShardId = number;

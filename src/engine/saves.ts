@@ -1,9 +1,9 @@
-import { rethrowBug } from '../base/bugs.js';
-import { digestOf } from '../base/digest.js';
-import type { Consistency } from '../rdb/consistency.js';
-import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
-import { checkVersion, mayNeedNewerVersion } from '../rdb/save.js';
-import type { LocalData } from './engine.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { digestOf } from '../base/digest.ts';
+import type { Consistency } from '../rdb/consistency.ts';
+import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.ts';
+import { checkVersion, mayNeedNewerVersion } from '../rdb/save.ts';
+import type { LocalData } from './engine.ts';
 
 /** Options for `Store.save`. */
 export interface StoreSaveOptions extends SaveOptions {

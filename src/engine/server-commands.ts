@@ -1,17 +1,17 @@
 /** The methods for commands that have no row in the command table, because they talk to other processes. */
 import type { Duplex } from 'node:stream';
-import { HoldfastError } from '../base/errors.js';
-import { trueOrFalse } from '../base/option-checks.js';
-import { AsyncCommands } from '../commands/api/async.js';
-import { Meter } from '../commands/api/meter.js';
-import { count, positive } from '../commands/arguments.js';
-import { install } from '../commands/client-api.js';
-import { checkNames } from '../commands/options.js';
-import type { Argument, ReplyValue } from '../native/addon.js';
-import { RespClient } from '../resp/client/resp-client.js';
-import { thrownBy } from '../resp/codec/encode.js';
-import type { Engine } from './engine.js';
-import { refusalOf } from './refusals.js';
+import { HoldfastError } from '../base/errors.ts';
+import { trueOrFalse } from '../base/option-checks.ts';
+import { AsyncCommands } from '../commands/api/async.ts';
+import { Meter } from '../commands/api/meter.ts';
+import { count, positive } from '../commands/arguments.ts';
+import { install } from '../commands/client-api.ts';
+import { checkNames } from '../commands/options.ts';
+import type { Argument, ReplyValue } from '../native/addon.ts';
+import { RespClient } from '../resp/client/resp-client.ts';
+import { thrownBy } from '../resp/codec/encode.ts';
+import type { Engine } from './engine.ts';
+import { refusalOf } from './refusals.ts';
 
 const TIMEOUT_MS = 10_000;
 

@@ -1,6 +1,6 @@
 /** The state of a store that follows a Redis server. `upstream/` changes it, and `resp/` shows it. */
-import { HoldfastError } from '../base/errors.js';
-import { native } from '../native/addon.js';
+import { HoldfastError } from '../base/errors.ts';
+import { native } from '../native/addon.ts';
 
 /** A place in the replication stream of a server. */
 export interface StreamPosition {

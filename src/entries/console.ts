@@ -1,23 +1,23 @@
 /** `holdfast/console`: a web UI for a store's keys, cluster state and activity. */
 import cluster from 'node:cluster';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { digestOf } from '../base/digest.js';
-import { HoldfastError } from '../base/errors.js';
-import { messageOf } from '../base/kinds.js';
-import { text, whole } from '../base/option-checks.js';
-import { shortageOf } from '../base/shortage.js';
-import { insideOf } from '../console/access.js';
-import { type Listener, listen, listenInTurn } from '../console/http/listener.js';
-import { type AnyRequest, Router } from '../console/http/router.js';
-import { type ConsoleHandlerOptions, checkOptions, type ServeConsoleOptions } from '../console/options.js';
-import { TOKEN_PARAMETER } from '../console/protocol.js';
-import { SharedPort } from '../console/shared-port.js';
-import { randomToken, storedToken, TOKEN_FILE } from '../console/token.js';
-import { formatAddress, isAnyAddress } from '../net/address.js';
-import type { Health } from '../status/health.js';
-import type { Store } from '../store/store.js';
+import { digestOf } from '../base/digest.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { messageOf } from '../base/kinds.ts';
+import { text, whole } from '../base/option-checks.ts';
+import { shortageOf } from '../base/shortage.ts';
+import { insideOf } from '../console/access.ts';
+import { type Listener, listen, listenInTurn } from '../console/http/listener.ts';
+import { type AnyRequest, Router } from '../console/http/router.ts';
+import { type ConsoleHandlerOptions, checkOptions, type ServeConsoleOptions } from '../console/options.ts';
+import { TOKEN_PARAMETER } from '../console/protocol.ts';
+import { SharedPort } from '../console/shared-port.ts';
+import { randomToken, storedToken, TOKEN_FILE } from '../console/token.ts';
+import { formatAddress, isAnyAddress } from '../net/address.ts';
+import type { Health } from '../status/health.ts';
+import type { Store } from '../store/store.ts';
 
-export type { ConsoleHandlerOptions, ConsoleOptions, ServeConsoleOptions } from '../console/options.js';
+export type { ConsoleHandlerOptions, ConsoleOptions, ServeConsoleOptions } from '../console/options.ts';
 
 const VALID_TOKEN = /^[\w.~-]{16,}$/;
 

@@ -2,13 +2,13 @@
 import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import ioredis, { type RedisOptions } from 'ioredis';
-import { logBug } from '../base/bugs.js';
-import { object } from '../base/option-checks.js';
-import { checkPackageVersion } from '../base/optional-packages.js';
-import { clearTimeout, setTimeout } from '../base/timers.js';
-import { Waiters } from '../base/wait.js';
-import { ClientTarget, RETRY_STEP_MS, refuseSurplus } from '../store/clients/store-clients.js';
-import type { Store } from '../store/store.js';
+import { logBug } from '../base/bugs.ts';
+import { object } from '../base/option-checks.ts';
+import { checkPackageVersion } from '../base/optional-packages.ts';
+import { clearTimeout, setTimeout } from '../base/timers.ts';
+import { Waiters } from '../base/wait.ts';
+import { ClientTarget, RETRY_STEP_MS, refuseSurplus } from '../store/clients/store-clients.ts';
+import type { Store } from '../store/store.ts';
 
 /** Before ioredis 5.2.5, the class is only the default export, and importing it by name is a syntax error. */
 const Client = ioredis as unknown as typeof import('ioredis').default;

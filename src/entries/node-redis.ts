@@ -7,11 +7,11 @@
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { setTimeout } from '../base/timers.js';
-import { array, bulk, error, OK } from '../resp/codec/encode.js';
-import { ReplySplitter } from '../resp/codec/reply-splitter.js';
-import { ClientTarget, RETRY_STEP_MS, refuseSurplus } from '../store/clients/store-clients.js';
-import type { Store } from '../store/store.js';
+import { setTimeout } from '../base/timers.ts';
+import { array, bulk, error, OK } from '../resp/codec/encode.ts';
+import { ReplySplitter } from '../resp/codec/reply-splitter.ts';
+import { ClientTarget, RETRY_STEP_MS, refuseSurplus } from '../store/clients/store-clients.ts';
+import type { Store } from '../store/store.ts';
 
 const CLOSED = error('CLOSED the store is closed');
 const QUIT = Buffer.from(array([bulk('QUIT')]));

@@ -3,9 +3,9 @@
  * {@link NativeDiskFailure}.
  */
 
-import type { Shortage } from '../base/shortage.js';
-import type { NativeEntry } from '../raft/native-log.js';
-import type { EntryId, HardState } from '../raft/types.js';
+import type { Shortage } from '../base/shortage.ts';
+import type { NativeEntry } from '../raft/native-log.ts';
+import type { EntryId, HardState } from '../raft/types.ts';
 
 /** Where the log of a shard is, and what its files must match. */
 export interface NativeLogLocation {

@@ -1,9 +1,9 @@
 /** The replicated log (`native/src/log/`), for the shard worker and for the threads that send requests. */
 
-import type { NativeLog } from '../raft/native-log.js';
-import type { Limits } from '../raft/types.js';
-import type { NativeGroupTime } from './addon.js';
-import type { NativeLogEntries, NativeLogQueue } from './addon-disk.js';
+import type { NativeLog } from '../raft/native-log.ts';
+import type { Limits } from '../raft/types.ts';
+import type { NativeGroupTime } from './addon.ts';
+import type { NativeLogEntries, NativeLogQueue } from './addon-disk.ts';
 
 /** What does not change while a shard is open. */
 export interface NativeLogOptions extends Omit<Limits, 'replayBytesMax' | 'joinReplayBytesMin' | 'readsMax'> {

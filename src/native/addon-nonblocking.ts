@@ -1,5 +1,5 @@
 /** The functions of the addon that keep an event loop turning. See `native/src/nonblocking.rs`. */
-import type { Argument, NativeHandle } from './addon.js';
+import type { Argument, NativeHandle } from './addon.ts';
 
 /**
  * A handle for the promise-returning calls of a store with a log. Its reads never wait for a lock, and have a small

@@ -1,5 +1,5 @@
 /** The native functions for a cluster with partial replication. They are in `native/src/binding/partial/`. */
-import type { MaxMemoryPolicy } from './addon.js';
+import type { MaxMemoryPolicy } from './addon.ts';
 
 /** The memory of a shard in this process, with the settings that limit it. */
 export interface ShardMemory {

@@ -1,5 +1,5 @@
 /** Types of the native tools for RDB files. */
-import type { Bytes } from './addon.js';
+import type { Bytes } from './addon.ts';
 
 /** A queue of bytes to or from a native job. No call waits. */
 export interface NativeRdbPipe {

@@ -1,6 +1,6 @@
 /** The native functions for read leases and commit pages. See `read_lease.rs` and `commit_page.rs` in `native/src/binding/`. */
 
-import type { NativeLaneSocket } from './addon-log.js';
+import type { NativeLaneSocket } from './addon-log.ts';
 
 /** The linearizable reads of one shard in this process, by the reason why they could use its memory. */
 export interface ReadCounts {

@@ -5,16 +5,16 @@
 
 import { createRequire } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
-import { HoldfastError } from '../base/errors.js';
-import type { NativeActivity } from './addon-activity.js';
-import type { NativeBacklog } from './addon-backlog.js';
-import type { NativeBrowse } from './addon-browse.js';
-import type { CommandFact, KeyFlag } from './addon-commands.js';
-import type { NativeLogFiles } from './addon-disk.js';
-import type { NativeHints } from './addon-hints.js';
-import type { NativeReplicatedLog } from './addon-log.js';
-import type { NativeNonblocking } from './addon-nonblocking.js';
-import type { NativePartialMode } from './addon-partial.js';
+import { HoldfastError } from '../base/errors.ts';
+import type { NativeActivity } from './addon-activity.ts';
+import type { NativeBacklog } from './addon-backlog.ts';
+import type { NativeBrowse } from './addon-browse.ts';
+import type { CommandFact, KeyFlag } from './addon-commands.ts';
+import type { NativeLogFiles } from './addon-disk.ts';
+import type { NativeHints } from './addon-hints.ts';
+import type { NativeReplicatedLog } from './addon-log.ts';
+import type { NativeNonblocking } from './addon-nonblocking.ts';
+import type { NativePartialMode } from './addon-partial.ts';
 import type {
   NativeRdbCheck,
   NativeRdbCompose,
@@ -30,16 +30,16 @@ import type {
   NativeRdbRequestOptions,
   NativeRdbRequests,
   UnsupportedKeys,
-} from './addon-rdb.js';
-import type { NativeReadLease } from './addon-read-lease.js';
-import type { NativeSubscribers } from './addon-subscriber.js';
-import type { CollectionLimits } from './collection-limits.js';
-import type { Joined } from './elements.js';
-import type { PipelineFunctions } from './pipeline.js';
-import { type Makers, makers } from './reply-makers.js';
-import { checkRuntime } from './runtime.js';
+} from './addon-rdb.ts';
+import type { NativeReadLease } from './addon-read-lease.ts';
+import type { NativeSubscribers } from './addon-subscriber.ts';
+import type { CollectionLimits } from './collection-limits.ts';
+import type { Joined } from './elements.ts';
+import type { PipelineFunctions } from './pipeline.ts';
+import { type Makers, makers } from './reply-makers.ts';
+import { checkRuntime } from './runtime.ts';
 
-export type * from './addon-rdb.js';
+export type * from './addon-rdb.ts';
 
 /** Binary-safe input. Strings are encoded as UTF-8. */
 export type Bytes = string | Uint8Array;

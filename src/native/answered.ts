@@ -1,4 +1,4 @@
-import { HoldfastError } from '../base/errors.js';
+import { HoldfastError } from '../base/errors.ts';
 
 /**
  * Checks the result of a native call that returns `undefined` only while its worker thread is being terminated.

@@ -2,7 +2,7 @@
  * Size limits for compact encodings. They affect memory, speed, the order of set members, and the result of
  * `OBJECT ENCODING`. The limit of scripts is among them, because it must also be the same on all peers.
  */
-import { object, unknownNames, whole } from '../base/option-checks.js';
+import { object, unknownNames, whole } from '../base/option-checks.ts';
 
 /** Limits for compact encodings and scripts, named after the Redis settings. All limits are inclusive. */
 export interface CollectionLimits {

@@ -1,5 +1,5 @@
-import { describeErrno } from '../base/system-error.js';
-import { native } from './addon.js';
+import { describeErrno } from '../base/system-error.ts';
+import { native } from './addon.ts';
 
 /** Whether `errno`, the result of `native.lockFile`, means that another descriptor has the lock. */
 export function isLockTaken(errno: number): boolean {

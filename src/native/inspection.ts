@@ -1,7 +1,7 @@
 /** Inspections: native calls that lock keys but are not commands, such as the reads of the console. */
-import { codeOf } from '../base/kinds.js';
-import { sleep } from '../base/timers.js';
-import { native } from './addon.js';
+import { codeOf } from '../base/kinds.ts';
+import { sleep } from '../base/timers.ts';
+import { native } from './addon.ts';
 
 const RETRY_MS = 10;
 

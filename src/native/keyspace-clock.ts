@@ -6,9 +6,9 @@
  * keyspace without the option `clock` has none of this: its handles are the native functions themselves.
  */
 
-import { detached } from '../base/async-context.js';
-import { clearInterval, setInterval } from '../base/timers.js';
-import { type NativeHandle, native } from './addon.js';
+import { detached } from '../base/async-context.ts';
+import { clearInterval, setInterval } from '../base/timers.ts';
+import { type NativeHandle, native } from './addon.ts';
 
 /** Real milliseconds between two readings of the clock while no command runs. */
 export const POLL_MS = 10;

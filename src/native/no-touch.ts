@@ -1,5 +1,5 @@
 /** Commands that leave the access times of keys unchanged, for `CLIENT NO-TOUCH`. */
-import { native } from './addon.js';
+import { native } from './addon.ts';
 
 let isActive = false;
 

@@ -1,5 +1,5 @@
 /** The native functions for pipelines. See `native/src/binding/calls/pipeline.rs`. */
-import type { Argument, Encoded } from './addon.js';
+import type { Argument, Encoded } from './addon.ts';
 
 /** The indexes in the Int32Array `state`. It holds the numeric arguments and results, so that a call creates no object. */
 export const PipelineState = {

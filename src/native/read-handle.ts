@@ -1,5 +1,5 @@
 /** The part of a native handle that reads. */
-import type { NativeHandle } from './addon.js';
+import type { NativeHandle } from './addon.ts';
 
 const notHere = (): undefined => undefined;
 

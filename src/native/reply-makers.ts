@@ -2,7 +2,7 @@
  * Functions that native code calls to build replies. It passes many values as arguments of a single call.
  * That is three times as fast as setting the elements of an array.
  */
-import type { ReplyMap, ReplyValue } from './addon.js';
+import type { ReplyMap, ReplyValue } from './addon.ts';
 
 function pairs(flat: readonly ReplyValue[]): ReplyValue[][] {
   const made: ReplyValue[][] = [];

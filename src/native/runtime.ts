@@ -1,5 +1,5 @@
 import { resourceLimits } from 'node:worker_threads';
-import { HoldfastError } from '../base/errors.js';
+import { HoldfastError } from '../base/errors.ts';
 
 /** The first release of Bun, as major and minor version, that passes the tests. */
 const BUN_MIN = [1, 5] as const;

@@ -4,11 +4,11 @@
  */
 
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
-import { isBug } from '../base/bugs.js';
-import { type ErrorTag, tagged, tagOf } from '../base/error-tags.js';
-import { copyError, HoldfastError, postableBug, toHoldfastError } from '../base/errors.js';
-import { codeOf, isError } from '../base/kinds.js';
-import { type Deferred, deferred } from '../base/wait.js';
+import { isBug } from '../base/bugs.ts';
+import { type ErrorTag, tagged, tagOf } from '../base/error-tags.ts';
+import { copyError, HoldfastError, postableBug, toHoldfastError } from '../base/errors.ts';
+import { codeOf, isError } from '../base/kinds.ts';
+import { type Deferred, deferred } from '../base/wait.ts';
 
 /** By default, with this number of pending calls, further ones are rejected with `BUSY`. */
 const PENDING_CALLS_MAX = 10_000;

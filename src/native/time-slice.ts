@@ -5,8 +5,8 @@
  * request runs until it ends. Once reads have filled a time slice, the event loop is *overdue*: they still run at their
  * call, but their promises settle only in the next turn.
  */
-import { nextTurn } from '../base/timers.js';
-import { native } from './addon.js';
+import { nextTurn } from '../base/timers.ts';
+import { native } from './addon.ts';
 
 /** A turn can cost 0.1 ms on a virtual machine, so a shorter slice would noticeably slow a loop of reads. */
 const SLICE_MS = 6;

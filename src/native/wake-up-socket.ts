@@ -5,11 +5,11 @@
  */
 
 import { Socket, type SocketConstructorOpts } from 'node:net';
-import { detached } from '../base/async-context.js';
-import { HoldfastError, toHoldfastError } from '../base/errors.js';
-import { setImmediate } from '../base/timers.js';
-import { type Argument, type NativeHandle, native, type WaiterKind } from './addon.js';
-import type { NativeSubscriber } from './addon-subscriber.js';
+import { detached } from '../base/async-context.ts';
+import { HoldfastError, toHoldfastError } from '../base/errors.ts';
+import { setImmediate } from '../base/timers.ts';
+import { type Argument, type NativeHandle, native, type WaiterKind } from './addon.ts';
+import type { NativeSubscriber } from './addon-subscriber.ts';
 
 /** Receives the events of a waiter id. */
 export interface Waiter {

@@ -5,10 +5,10 @@
 import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
-import { type ErrorTag, tagged } from '../base/error-tags.js';
-import { HoldfastError } from '../base/errors.js';
-import { clearTimeout, setTimeout } from '../base/timers.js';
-import { type SecretKeys, selectPsk } from './secret-keys.js';
+import { type ErrorTag, tagged } from '../base/error-tags.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { clearTimeout, setTimeout } from '../base/timers.ts';
+import { type SecretKeys, selectPsk } from './secret-keys.ts';
 import {
   hasProvedSecret,
   NEEDS_CERTIFICATES,
@@ -19,7 +19,7 @@ import {
   type TlsMaterial,
   verificationProblem,
   WRONG_KEY,
-} from './tls.js';
+} from './tls.ts';
 
 const PREFIX_BYTES = 3;
 /** A resumed session would skip the verification of the client's certificate. */

@@ -1,9 +1,9 @@
 /** Listens on the address of a member, which its previous process may not have closed yet. */
 import { createServer, type Server } from 'node:net';
-import { HoldfastError } from '../base/errors.js';
-import { codeOf, isError } from '../base/kinds.js';
-import { sleep } from '../base/timers.js';
-import { type Address, formatAddress, parseAddress } from './address.js';
+import { HoldfastError } from '../base/errors.ts';
+import { codeOf, isError } from '../base/kinds.ts';
+import { sleep } from '../base/timers.ts';
+import { type Address, formatAddress, parseAddress } from './address.ts';
 
 const RETRY_MS = 10;
 const ATTEMPTS_MAX = 300;

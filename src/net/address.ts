@@ -1,7 +1,7 @@
 import { BlockList, isIP, isIPv6 } from 'node:net';
-import { withoutCredentials } from '../base/errors.js';
-import { messageOf } from '../base/kinds.js';
-import { isSocketPath } from '../platform/local-sockets.js';
+import { withoutCredentials } from '../base/errors.ts';
+import { messageOf } from '../base/kinds.ts';
+import { isSocketPath } from '../platform/local-sockets.ts';
 
 /** The address on which a peer listens. */
 export interface Address {

@@ -10,15 +10,15 @@ import {
   optional,
   shapeOf,
   string,
-} from '../base/json-shape.js';
+} from '../base/json-shape.ts';
 import type {
   Configuration,
   Departure,
   FirstShardRecovery,
   Member,
   ShardRecovery,
-} from '../raft/configuration.js';
-import { isAddress } from './address.js';
+} from '../raft/configuration.ts';
+import { isAddress } from './address.ts';
 
 /** `host:port`, or empty. */
 export const ADDRESS = shapeOf<string>((value) => typeof value === 'string' && isAddress(value));

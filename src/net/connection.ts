@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net';
-import { type HoldfastError, isProtocolError, protocolError } from '../base/errors.js';
-import { clearTimeout, nextTick, performance, setTimeout } from '../base/timers.js';
-import { firstEvent } from '../base/wait.js';
-import { encodeFrame, type Frame, FrameDecoder, FrameKind, type FrameTaker, noShard } from './codec/frame.js';
-import { copyOf, withSharedReadBuffer, writeAtOnce, writeStart } from './socket-io.js';
-import { socketError } from './tls.js';
+import { type HoldfastError, isProtocolError, protocolError } from '../base/errors.ts';
+import { clearTimeout, nextTick, performance, setTimeout } from '../base/timers.ts';
+import { firstEvent } from '../base/wait.ts';
+import { encodeFrame, type Frame, FrameDecoder, FrameKind, type FrameTaker, noShard } from './codec/frame.ts';
+import { copyOf, withSharedReadBuffer, writeAtOnce, writeStart } from './socket-io.ts';
+import { socketError } from './tls.ts';
 
 /** Receives the frames and events of a connection. */
 export interface ConnectionOwner {

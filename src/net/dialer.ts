@@ -1,18 +1,18 @@
-import { backoffMs } from '../base/backoff.js';
-import { HoldfastError } from '../base/errors.js';
-import { clearTimeout, setTimeout } from '../base/timers.js';
-import { isSocketPath } from '../platform/local-sockets.js';
-import { type Address, formatAddress } from './address.js';
-import type { Connection } from './connection.js';
-import { refuseForwarding } from './forwarding.js';
-import type { Hello } from './handshake.js';
-import { hostLookup } from './host-lookup.js';
-import { PathProbe } from './path-probe.js';
-import type { PeerConnection, PeerLinkDeps } from './peer-link.js';
-import { pipeKeysOf } from './secret-keys.js';
-import { performHandshake } from './socket-handshake.js';
-import { withKeepAlive } from './socket-io.js';
-import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.js';
+import { backoffMs } from '../base/backoff.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { clearTimeout, setTimeout } from '../base/timers.ts';
+import { isSocketPath } from '../platform/local-sockets.ts';
+import { type Address, formatAddress } from './address.ts';
+import type { Connection } from './connection.ts';
+import { refuseForwarding } from './forwarding.ts';
+import type { Hello } from './handshake.ts';
+import { hostLookup } from './host-lookup.ts';
+import { PathProbe } from './path-probe.ts';
+import type { PeerConnection, PeerLinkDeps } from './peer-link.ts';
+import { pipeKeysOf } from './secret-keys.ts';
+import { performHandshake } from './socket-handshake.ts';
+import { withKeepAlive } from './socket-io.ts';
+import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.ts';
 
 /**
  * The code with which a dialer refuses a process that has taken over the address of a discovered peer. That is the normal

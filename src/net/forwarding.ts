@@ -2,8 +2,8 @@
  * Rule I10: decides whether the process that answers a connection is really the one at the dialed address. Encryption does
  * not stop a stranger from relaying every byte to a peer of his choice, which then seems to run at the stranger's address.
  */
-import { HoldfastError } from '../base/errors.js';
-import { isLoopback, splitAddress } from './address.js';
+import { HoldfastError } from '../base/errors.ts';
+import { isLoopback, splitAddress } from './address.ts';
 
 /** Both ends of an outgoing connection. */
 export interface Route {

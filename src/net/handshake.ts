@@ -14,8 +14,8 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { tagged, tagOf } from '../base/error-tags.js';
-import { HoldfastError, protocolError } from '../base/errors.js';
+import { tagged, tagOf } from '../base/error-tags.ts';
+import { HoldfastError, protocolError } from '../base/errors.ts';
 import {
   boolean,
   count,
@@ -27,14 +27,14 @@ import {
   recordOf,
   shapeOf,
   string,
-} from '../base/json-shape.js';
-import type { VersionRange } from '../disk/entry-version.js';
-import type { FirstShardRecovery } from '../raft/configuration.js';
-import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
-import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
-import { ADDRESS, FIRST_SHARD_RECOVERY } from './configuration-shapes.js';
-import { isSameMac, macOf, type SecretKeys } from './secret-keys.js';
-import { SECRET_DIFFERS } from './tls.js';
+} from '../base/json-shape.ts';
+import type { VersionRange } from '../disk/entry-version.ts';
+import type { FirstShardRecovery } from '../raft/configuration.ts';
+import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.ts';
+import { decodeBye, decodeJson, encodeJson } from './codec/json-body.ts';
+import { ADDRESS, FIRST_SHARD_RECOVERY } from './configuration-shapes.ts';
+import { isSameMac, macOf, type SecretKeys } from './secret-keys.ts';
+import { SECRET_DIFFERS } from './tls.ts';
 
 /** The identity and configuration of a process (rules I1 to I3). */
 export interface Hello {

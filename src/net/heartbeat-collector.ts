@@ -1,7 +1,7 @@
-import { clearImmediate, setImmediate } from '../base/timers.js';
-import type { Heartbeat, HeartbeatReply } from '../raft/types.js';
-import { encodeHeartbeatReplies, encodeHeartbeats, type ShardMessage } from './codec/message-codec.js';
-import type { Connection } from './connection.js';
+import { clearImmediate, setImmediate } from '../base/timers.ts';
+import type { Heartbeat, HeartbeatReply } from '../raft/types.ts';
+import { encodeHeartbeatReplies, encodeHeartbeats, type ShardMessage } from './codec/message-codec.ts';
+import type { Connection } from './connection.ts';
 
 /**
  * Collects the heartbeats and replies for one peer, so that those of all shards share a frame (rule G2). They

@@ -1,4 +1,4 @@
-import type { limits } from '../base/limits.js';
+import type { limits } from '../base/limits.ts';
 
 /** Processes that are connected, or that this process connects to. Others are refused. */
 export const linkPeersMax = 255;

@@ -1,8 +1,8 @@
 /** Decides which link is responsible for each address that a process has to connect to. */
-import { memberIdOf } from '../raft/configuration.js';
-import type { MemberId } from '../raft/types.js';
-import type { Hello } from './handshake.js';
-import type { PeerLink } from './peer-link.js';
+import { memberIdOf } from '../raft/configuration.ts';
+import type { MemberId } from '../raft/types.ts';
+import type { Hello } from './handshake.ts';
+import type { PeerLink } from './peer-link.ts';
 
 /** The name and the address of a process. */
 export interface LinkPeer {

@@ -21,26 +21,26 @@
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
-import { HoldfastError } from '../base/errors.js';
-import { limits } from '../base/limits.js';
-import { everyTick } from '../base/ticks.js';
-import { performance } from '../base/timers.js';
-import type { Debug, Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
-import { Acceptor, type Admission } from './acceptor.js';
-import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.js';
-import { listen } from './address-in-use.js';
-import { type Frame, FrameKind } from './codec/frame.js';
-import { encodeJson } from './codec/json-body.js';
-import type { Connection } from './connection.js';
-import { REACHED_ITSELF, REPLACED } from './dialer.js';
-import { type ConnectionKind, encodeRefusal, type Hello, zeroId } from './handshake.js';
-import { type LinkLimits, linkPeersMax } from './limits.js';
-import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
-import { type PeerConnection, PeerLink, type PeerLinkDeps } from './peer-link.js';
-import { pipeKeysOf, type SecretKeys } from './secret-keys.js';
-import { MutualRefusal, performHandshake } from './socket-handshake.js';
-import { StatusServer } from './status-server.js';
-import type { PeerCredentials, TlsMaterial } from './tls.js';
+import { HoldfastError } from '../base/errors.ts';
+import { limits } from '../base/limits.ts';
+import { everyTick } from '../base/ticks.ts';
+import { performance } from '../base/timers.ts';
+import type { Debug, Heartbeat, HeartbeatReply, MemberId } from '../raft/types.ts';
+import { Acceptor, type Admission } from './acceptor.ts';
+import { type Address, formatAddress, parseAddress, parseAddressOrPath } from './address.ts';
+import { listen } from './address-in-use.ts';
+import { type Frame, FrameKind } from './codec/frame.ts';
+import { encodeJson } from './codec/json-body.ts';
+import type { Connection } from './connection.ts';
+import { REACHED_ITSELF, REPLACED } from './dialer.ts';
+import { type ConnectionKind, encodeRefusal, type Hello, zeroId } from './handshake.ts';
+import { type LinkLimits, linkPeersMax } from './limits.ts';
+import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.ts';
+import { type PeerConnection, PeerLink, type PeerLinkDeps } from './peer-link.ts';
+import { pipeKeysOf, type SecretKeys } from './secret-keys.ts';
+import { MutualRefusal, performHandshake } from './socket-handshake.ts';
+import { StatusServer } from './status-server.ts';
+import type { PeerCredentials, TlsMaterial } from './tls.ts';
 
 export type { LinkPeer };
 

@@ -4,10 +4,10 @@
  */
 import { lookup } from 'node:dns';
 import { connect, type Socket } from 'node:net';
-import { codeOf } from '../base/kinds.js';
-import { clearInterval, performance, setInterval, setTimeout } from '../base/timers.js';
-import { isSocketPath } from '../platform/local-sockets.js';
-import type { Address } from './address.js';
+import { codeOf } from '../base/kinds.ts';
+import { clearInterval, performance, setInterval, setTimeout } from '../base/timers.ts';
+import { isSocketPath } from '../platform/local-sockets.ts';
+import type { Address } from './address.ts';
 
 /** Time between two connection attempts. */
 const PROBE_EVERY_MS = 100;

@@ -1,20 +1,20 @@
-import { HoldfastError, protocolError } from '../base/errors.js';
-import { clearTimeout, setTimeout } from '../base/timers.js';
-import { isSocketPath } from '../platform/local-sockets.js';
-import { memberIdOf } from '../raft/configuration.js';
-import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
-import type { Address } from './address.js';
-import { type Frame, FrameKind, splitFrames } from './codec/frame.js';
-import { decodeBye } from './codec/json-body.js';
-import type { Connection } from './connection.js';
-import { Dialer, REPLACED } from './dialer.js';
-import type { ConnectionKind, Hello } from './handshake.js';
-import { HeartbeatCollector } from './heartbeat-collector.js';
-import type { LinkLimits } from './limits.js';
-import type { LinkOptions } from './link.js';
-import { PathProbe } from './path-probe.js';
-import { RoundRobinQueue } from './round-robin-queue.js';
-import type { TlsMaterial } from './tls.js';
+import { HoldfastError, protocolError } from '../base/errors.ts';
+import { clearTimeout, setTimeout } from '../base/timers.ts';
+import { isSocketPath } from '../platform/local-sockets.ts';
+import { memberIdOf } from '../raft/configuration.ts';
+import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.ts';
+import type { Address } from './address.ts';
+import { type Frame, FrameKind, splitFrames } from './codec/frame.ts';
+import { decodeBye } from './codec/json-body.ts';
+import type { Connection } from './connection.ts';
+import { Dialer, REPLACED } from './dialer.ts';
+import type { ConnectionKind, Hello } from './handshake.ts';
+import { HeartbeatCollector } from './heartbeat-collector.ts';
+import type { LinkLimits } from './limits.ts';
+import type { LinkOptions } from './link.ts';
+import { PathProbe } from './path-probe.ts';
+import { RoundRobinQueue } from './round-robin-queue.ts';
+import type { TlsMaterial } from './tls.ts';
 
 /** The two kinds of connection to a peer. */
 export type PeerConnection = Extract<ConnectionKind, 'control' | 'bulk'>;

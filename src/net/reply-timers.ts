@@ -1,6 +1,6 @@
-import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
-import type { TimerSource } from '../base/wait.js';
-import { native } from '../native/addon.js';
+import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../base/timers.ts';
+import type { TimerSource } from '../base/wait.ts';
+import { native } from '../native/addon.ts';
 
 /** The longest extension that {@link replyTimers} grants after a pause. */
 const GRACE_MS_MAX = 1_000;

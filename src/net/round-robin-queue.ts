@@ -1,4 +1,4 @@
-import { shardOfFrame } from './codec/frame.js';
+import { shardOfFrame } from './codec/frame.ts';
 
 /**
  * A queue of frames for one connection, in which the shards take turns. So a shard never waits until all frames

@@ -5,8 +5,8 @@
  */
 import { createHash, createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { HoldfastError } from '../base/errors.js';
-import { messageOf } from '../base/kinds.js';
+import { HoldfastError } from '../base/errors.ts';
+import { messageOf } from '../base/kinds.ts';
 
 /** One key for each secret. A process dials with the first, and accepts all. Other threads can receive this plain data. */
 export type SecretKeys = readonly [Uint8Array, ...Uint8Array[]];

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
-import { tagged, tagOf } from '../base/error-tags.js';
-import { HoldfastError } from '../base/errors.js';
-import { limits } from '../base/limits.js';
-import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../base/timers.js';
-import { formatEndpoint } from './address.js';
-import { type Frame, FrameKind } from './codec/frame.js';
-import { Connection } from './connection.js';
-import type { ForwardingCheck } from './forwarding.js';
+import { tagged, tagOf } from '../base/error-tags.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { limits } from '../base/limits.ts';
+import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../base/timers.ts';
+import { formatEndpoint } from './address.ts';
+import { type Frame, FrameKind } from './codec/frame.ts';
+import { Connection } from './connection.ts';
+import type { ForwardingCheck } from './forwarding.ts';
 import {
   type ConnectionKind,
   encodeRefusal,
@@ -14,8 +14,8 @@ import {
   type HandshakeOptions,
   type Hello,
   zeroId,
-} from './handshake.js';
-import { channelBindingOf, type PeerCredentials, usesPsk } from './tls.js';
+} from './handshake.ts';
+import { channelBindingOf, type PeerCredentials, usesPsk } from './tls.ts';
 
 /** Options of {@link performHandshake}. */
 export interface SocketHandshakeOptions extends Pick<HandshakeOptions, 'hello' | 'dial'> {

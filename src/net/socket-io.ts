@@ -9,7 +9,7 @@ import { writeSync, writevSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-import { logBug } from '../base/bugs.js';
+import { logBug } from '../base/bugs.ts';
 
 /** Node.js has no public access to the handle of a socket. */
 type WithHandle = Duplex & {

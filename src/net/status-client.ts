@@ -1,20 +1,20 @@
 import type { LookupFunction } from 'node:net';
-import { HoldfastError } from '../base/errors.js';
-import { anything, either, objectOf, oneOf, type Shape, string } from '../base/json-shape.js';
-import { limits } from '../base/limits.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/timers.js';
-import { type Deferred, deferred } from '../base/wait.js';
-import type { FolderSocket } from '../platform/local-sockets.js';
-import { formatAddress, parseAddress } from './address.js';
-import { type Frame, FrameKind } from './codec/frame.js';
-import { decodeJson, encodeJson } from './codec/json-body.js';
-import type { Connection } from './connection.js';
-import { refuseOtherThan } from './forwarding.js';
-import { clientHello, type Hello } from './handshake.js';
-import { pipeKeysOf } from './secret-keys.js';
-import { performHandshake, type SocketHandshakeOptions, withPortHint } from './socket-handshake.js';
-import type { StatusReply } from './status-server.js';
-import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.js';
+import { HoldfastError } from '../base/errors.ts';
+import { anything, either, objectOf, oneOf, type Shape, string } from '../base/json-shape.ts';
+import { limits } from '../base/limits.ts';
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../base/timers.ts';
+import { type Deferred, deferred } from '../base/wait.ts';
+import type { FolderSocket } from '../platform/local-sockets.ts';
+import { formatAddress, parseAddress } from './address.ts';
+import { type Frame, FrameKind } from './codec/frame.ts';
+import { decodeJson, encodeJson } from './codec/json-body.ts';
+import type { Connection } from './connection.ts';
+import { refuseOtherThan } from './forwarding.ts';
+import { clientHello, type Hello } from './handshake.ts';
+import { pipeKeysOf } from './secret-keys.ts';
+import { performHandshake, type SocketHandshakeOptions, withPortHint } from './socket-handshake.ts';
+import type { StatusReply } from './status-server.ts';
+import { connectToPeer, fallbackAfter, type PeerCredentials } from './tls.ts';
 
 /** The caller of {@link StatusClient.status} checks `value`, because its type depends on the request. */
 export const REPLY: Shape<StatusReply> = either(

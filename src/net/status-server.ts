@@ -1,10 +1,10 @@
-import { logBug } from '../base/bugs.js';
-import { protocolError, toHoldfastError } from '../base/errors.js';
-import { anything } from '../base/json-shape.js';
-import { type Frame, FrameKind } from './codec/frame.js';
-import { decodeJson, encodeJson } from './codec/json-body.js';
-import type { Connection } from './connection.js';
-import type { LinkLimits } from './limits.js';
+import { logBug } from '../base/bugs.ts';
+import { protocolError, toHoldfastError } from '../base/errors.ts';
+import { anything } from '../base/json-shape.ts';
+import { type Frame, FrameKind } from './codec/frame.ts';
+import { decodeJson, encodeJson } from './codec/json-body.ts';
+import type { Connection } from './connection.ts';
+import type { LinkLimits } from './limits.ts';
 
 /** The reply to a status request. */
 export type StatusReply =

@@ -3,15 +3,15 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import type { ConnectionOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { isBug, logBug, rethrowBug } from '../base/bugs.js';
-import { HoldfastError, internalError } from '../base/errors.js';
-import { messageOf } from '../base/kinds.js';
-import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.js';
-import { native } from '../native/addon.js';
-import { readConfigFile } from '../platform/files.js';
-import type { StoreEvents } from '../status/events.js';
-import type { CertificateStatus } from '../status/status.js';
-import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './tls.js';
+import { isBug, logBug, rethrowBug } from '../base/bugs.ts';
+import { HoldfastError, internalError } from '../base/errors.ts';
+import { messageOf } from '../base/kinds.ts';
+import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.ts';
+import { native } from '../native/addon.ts';
+import { readConfigFile } from '../platform/files.ts';
+import type { StoreEvents } from '../status/events.ts';
+import type { CertificateStatus } from '../status/status.ts';
+import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './tls.ts';
 
 /** The files are compared by content, because `fs.watch` misses replaced symbolic links and network file systems. */
 const POLL_MS = 2_000;

@@ -20,11 +20,11 @@ import {
   type SecureContextOptions,
   TLSSocket,
 } from 'node:tls';
-import { tagged, tagOf } from '../base/error-tags.js';
-import { HoldfastError } from '../base/errors.js';
-import { messageOf } from '../base/kinds.js';
-import type { Address } from './address.js';
-import { offerPsk, type SecretKeys } from './secret-keys.js';
+import { tagged, tagOf } from '../base/error-tags.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { messageOf } from '../base/kinds.ts';
+import type { Address } from './address.ts';
+import { offerPsk, type SecretKeys } from './secret-keys.ts';
 
 /** What a process requires of the other side of a connection. */
 export interface TlsRules {

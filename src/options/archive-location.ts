@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { unescape as unescapeUrl } from 'node:querystring';
 import { fileURLToPath } from 'node:url';
-import { withoutCredentials } from '../base/errors.js';
+import { withoutCredentials } from '../base/errors.ts';
 
 /** A scheme has at least two letters, so that a Windows drive letter counts as a path. */
 const SCHEME = /^([a-z][a-z\d+.-]+):/i;

@@ -1,9 +1,9 @@
 /** The rows of the option `backup`. */
 
-import { limits } from '../base/limits.js';
-import type { BackupOptions } from './backup.js';
-import type { RowsOf } from './rows.js';
-import * as kind from './value-kinds.js';
+import { limits } from '../base/limits.ts';
+import type { BackupOptions } from './backup.ts';
+import type { RowsOf } from './rows.ts';
+import * as kind from './value-kinds.ts';
 
 const DAY_MS = 86_400_000;
 

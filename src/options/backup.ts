@@ -1,5 +1,5 @@
 /** The `backup` option. */
-import type { Duration } from '../base/option-checks.js';
+import type { Duration } from '../base/option-checks.ts';
 
 /**
  * Configures continuous backup of the cluster's snapshots and log. A cluster that starts without data restores itself

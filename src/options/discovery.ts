@@ -1,11 +1,11 @@
 /** Peers without names: the forms of the `peers` option that have none, and the options that follow from them. */
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { attempt } from '../base/bugs.js';
-import { formatAddress, parseAddress } from '../net/address.js';
-import type { PeerKind } from '../net/handshake.js';
-import { DISCOVERY_DEFAULTS } from './member-rows.js';
-import { isSrvName } from './syntax.js';
+import { attempt } from '../base/bugs.ts';
+import { formatAddress, parseAddress } from '../net/address.ts';
+import type { PeerKind } from '../net/handshake.ts';
+import { DISCOVERY_DEFAULTS } from './member-rows.ts';
+import { isSrvName } from './syntax.ts';
 
 /**
  * Returns the `host:port` of every running process, including this one and any that are not ready yet. It must throw

@@ -1,16 +1,16 @@
 /** Reads options from the environment variables that the table of options defines. `holdfast serve` uses the same code. */
 
 import { readFileSync } from 'node:fs';
-import { rethrowBug } from '../base/bugs.js';
-import { HoldfastError, withoutCredentials } from '../base/errors.js';
-import { messageOf } from '../base/kinds.js';
-import { object } from '../base/option-checks.js';
-import { testGlobal } from '../base/test-global.js';
-import { FLAGS, type Flag, optionsOf, variableOf } from './flags.js';
-import { warnIfEmpty } from './missing-values.js';
-import type { OpenOptions } from './open.js';
-import { yesOrNo } from './syntax.js';
-import { OPTIONS } from './table.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { HoldfastError, withoutCredentials } from '../base/errors.ts';
+import { messageOf } from '../base/kinds.ts';
+import { object } from '../base/option-checks.ts';
+import { testGlobal } from '../base/test-global.ts';
+import { FLAGS, type Flag, optionsOf, variableOf } from './flags.ts';
+import { warnIfEmpty } from './missing-values.ts';
+import type { OpenOptions } from './open.ts';
+import { yesOrNo } from './syntax.ts';
+import { OPTIONS } from './table.ts';
 
 /** Environment variables by name, like `process.env`. */
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -1,8 +1,8 @@
 /** The flags and environment variables that the table of options defines, and the options that their values mean. */
-import type { OpenOptions } from './open.js';
-import type { FlagDetails, Row, Rows } from './rows.js';
-import type { Syntax } from './syntax.js';
-import { OPTIONS } from './table.js';
+import type { OpenOptions } from './open.ts';
+import type { FlagDetails, Row, Rows } from './rows.ts';
+import type { Syntax } from './syntax.ts';
+import { OPTIONS } from './table.ts';
 
 /** A flag of `holdfast serve` that sets an option of `open()`. */
 export interface Flag {

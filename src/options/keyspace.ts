@@ -1,10 +1,10 @@
 /** The options that a `Keyspace` and a store have in common. */
 
-import type { Size } from '../base/option-checks.js';
-import type { MaxMemoryPolicy, NativeMemoryLimit } from '../native/addon.js';
-import type { Clock } from '../native/keyspace-clock.js';
-import { type Checked, isSet } from './rows.js';
-import type { OPTIONS } from './table.js';
+import type { Size } from '../base/option-checks.ts';
+import type { MaxMemoryPolicy, NativeMemoryLimit } from '../native/addon.ts';
+import type { Clock } from '../native/keyspace-clock.ts';
+import { type Checked, isSet } from './rows.ts';
+import type { OPTIONS } from './table.ts';
 
 /** The default of `maxmemory-samples` in Redis. */
 const EVICTION_SAMPLES = 5;

@@ -1,8 +1,8 @@
 /** The rows of the options with which processes find each other. `table.ts` includes them. */
-import type { OpenOptions } from './open.js';
-import type { RowsOf, Scoped } from './rows.js';
-import type { StatefulSetOptions } from './stateful-set.js';
-import * as kind from './value-kinds.js';
+import type { OpenOptions } from './open.ts';
+import type { RowsOf, Scoped } from './rows.ts';
+import type { StatefulSetOptions } from './stateful-set.ts';
+import * as kind from './value-kinds.ts';
 
 const DATA = ['data'] as const;
 

@@ -2,7 +2,7 @@
  * Warns of an option that protects data or access, but is explicitly `undefined`, as with an unset environment variable.
  * That is not an error, because `isTest ? undefined : 'data'` is ordinary JavaScript.
  */
-import { isSet, type Rows } from './rows.js';
+import { isSet, type Rows } from './rows.ts';
 
 const CODE = 'HOLDFAST_UNDEFINED_OPTION';
 const warnedOf = new Set<string>();

@@ -2,22 +2,22 @@
 
 import { randomBytes } from 'node:crypto';
 import { join, sep } from 'node:path';
-import { type Duration, object, type Size, unknownNames } from '../base/option-checks.js';
-import type { FsyncMode } from '../disk/log-content.js';
-import { makeUpName } from '../disk/made-up-name.js';
-import { type NativeMemoryLimit, native } from '../native/addon.js';
-import type { CollectionLimits } from '../native/collection-limits.js';
-import { isLoopback, parseAddress } from '../net/address.js';
-import type { PeerKind } from '../net/handshake.js';
-import type { LinkPeer } from '../net/link.js';
-import { deriveKeys, macOf, type SecretKeys } from '../net/secret-keys.js';
-import { checkPskSupport } from '../net/tls.js';
-import type { TlsSource } from '../net/tls-files.js';
-import { TIMERS } from '../raft/limits.js';
-import type { Timers } from '../raft/types.js';
-import type { Logger, StoreEvents } from '../status/events.js';
-import type { Health } from '../status/health.js';
-import type { BackupOptions } from './backup.js';
+import { type Duration, object, type Size, unknownNames } from '../base/option-checks.ts';
+import type { FsyncMode } from '../disk/log-content.ts';
+import { makeUpName } from '../disk/made-up-name.ts';
+import { type NativeMemoryLimit, native } from '../native/addon.ts';
+import type { CollectionLimits } from '../native/collection-limits.ts';
+import { isLoopback, parseAddress } from '../net/address.ts';
+import type { PeerKind } from '../net/handshake.ts';
+import type { LinkPeer } from '../net/link.ts';
+import { deriveKeys, macOf, type SecretKeys } from '../net/secret-keys.ts';
+import { checkPskSupport } from '../net/tls.ts';
+import type { TlsSource } from '../net/tls-files.ts';
+import { TIMERS } from '../raft/limits.ts';
+import type { Timers } from '../raft/types.ts';
+import type { Logger, StoreEvents } from '../status/events.ts';
+import type { Health } from '../status/health.ts';
+import type { BackupOptions } from './backup.ts';
 import {
   checkDiscovery,
   hasNames,
@@ -25,21 +25,21 @@ import {
   type PeerSource,
   type PeersOption,
   peerSourceOf,
-} from './discovery.js';
+} from './discovery.ts';
 import {
   type ClockOptions,
   type MemoryOptions,
   memoryLimitOf,
   type NotificationOptions,
-} from './keyspace.js';
-import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
-import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
-import { expandStatefulSet, type StatefulSetOptions } from './stateful-set.js';
-import { type StoreOptions, type StoreSecrets, storeOptionsOf, storeSecretsOf } from './store-options.js';
-import { isSrvName } from './syntax.js';
-import { DEFAULT_NAME, OPTIONS, OPTIONS_EXAMPLE, SECRET_LENGTH_MIN } from './table.js';
-import type { TimerOptions } from './timer-rows.js';
-import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
+} from './keyspace.ts';
+import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.ts';
+import { type Checked, checkValues, isSet, refusedNames } from './rows.ts';
+import { expandStatefulSet, type StatefulSetOptions } from './stateful-set.ts';
+import { type StoreOptions, type StoreSecrets, storeOptionsOf, storeSecretsOf } from './store-options.ts';
+import { isSrvName } from './syntax.ts';
+import { DEFAULT_NAME, OPTIONS, OPTIONS_EXAMPLE, SECRET_LENGTH_MIN } from './table.ts';
+import type { TimerOptions } from './timer-rows.ts';
+import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.ts';
 
 /**
  * Options for {@link open}. The memory options apply to the total across a process's shards. They must be the same on
@@ -396,7 +396,7 @@ function valuesOf({ replica, timers, ...values }: Checked<typeof OPTIONS, 'data'
 export async function withKeptName(options: CheckedOptions): Promise<CheckedOptions> {
   const { isDiscovered, isUnnamed, dir } = options;
   if (!isDiscovered || !isUnnamed || dir === undefined) return options;
-  const { keptName } = await import('../disk/kept-name.js');
+  const { keptName } = await import('../disk/kept-name.ts');
   const self = { ...options.self, name: keptName(dir, options.self.name) };
   return { ...options, self, peers: [self] };
 }

@@ -1,12 +1,12 @@
 /** The option `resp` of `open`: its interface, and the rules between its parts. `table.ts` has their rows. */
 import { hostname } from 'node:os';
-import type { Size } from '../base/option-checks.js';
-import { formatAddress, isAddress, isAnyAddress, isLoopback, parseAddress } from '../net/address.js';
-import type { LinkPeer } from '../net/link.js';
-import { TlsSource } from '../net/tls-files.js';
-import { type Checked, isSet } from './rows.js';
-import type { RESP_OPTIONS } from './table.js';
-import type { RespTlsOptions } from './tls.js';
+import type { Size } from '../base/option-checks.ts';
+import { formatAddress, isAddress, isAnyAddress, isLoopback, parseAddress } from '../net/address.ts';
+import type { LinkPeer } from '../net/link.ts';
+import { TlsSource } from '../net/tls-files.ts';
+import { type Checked, isSet } from './rows.ts';
+import type { RESP_OPTIONS } from './table.ts';
+import type { RespTlsOptions } from './tls.ts';
 
 /** The RESP server's address. */
 export interface RespAddress {

@@ -1,6 +1,6 @@
 /** What a row of the table of options consists of, and how options are checked against rows. */
-import { object, unknownNames } from '../base/option-checks.js';
-import type { Syntax } from './syntax.js';
+import { object, unknownNames } from '../base/option-checks.ts';
+import type { Syntax } from './syntax.ts';
 
 /**
  * What options are passed to. `keyspace`: `new Keyspace()`. `data`: `open()` for a store in this process, with or

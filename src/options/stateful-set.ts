@@ -1,10 +1,10 @@
 /** The option `statefulSet` of `open`: its interface, and the options that follow from it. `table.ts` has its rows. */
 import { hostname } from 'node:os';
-import { object } from '../base/option-checks.js';
-import { formatAddress, isAnyAddress, parseAddress } from '../net/address.js';
-import { STATEFUL_SET_WORDING } from './member-rows.js';
-import type { OpenOptions } from './open.js';
-import { OPTIONS } from './table.js';
+import { object } from '../base/option-checks.ts';
+import { formatAddress, isAnyAddress, parseAddress } from '../net/address.ts';
+import { STATEFUL_SET_WORDING } from './member-rows.ts';
+import type { OpenOptions } from './open.ts';
+import { OPTIONS } from './table.ts';
 
 /**
  * A Kubernetes StatefulSet with one peer per pod. Pod `n` is named `NAME-n` and has the address `NAME-n.SERVICE:PORT`.

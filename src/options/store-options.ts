@@ -1,7 +1,7 @@
 /** Compares the options with the scope `store` between the processes that share a directory (rule I7). */
-import { digestOf } from '../base/digest.js';
-import type { Row, Rows, Scoped } from './rows.js';
-import { OPTIONS } from './table.js';
+import { digestOf } from '../base/digest.ts';
+import type { Row, Rows, Scoped } from './rows.ts';
+import { OPTIONS } from './table.ts';
 
 /**
  * The store-wide options that do not have their default. `digest` identifies the value. `keeps` is the result of

@@ -1,13 +1,13 @@
 /** How the values of options are written as text, in flags and in environment variables. */
-import { messageOf } from '../base/kinds.js';
-import { isWhole, parseDuration, parseSize } from '../base/option-checks.js';
+import { messageOf } from '../base/kinds.ts';
+import { isWhole, parseDuration, parseSize } from '../base/option-checks.ts';
 import {
   type CollectionLimits,
   checkLimits,
   LIMITS_BY_REDIS_NAME,
   redisNameOf,
-} from '../native/collection-limits.js';
-import { parseAddress } from '../net/address.js';
+} from '../native/collection-limits.ts';
+import { parseAddress } from '../net/address.ts';
 
 /** The text form of a value of the type `T`. */
 export interface Syntax<T> {

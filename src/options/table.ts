@@ -5,17 +5,17 @@
  * A row describes one option by itself. Rules between options, such as "`fsync` needs `dir`", are in the file that has
  * their interface. This file must not load the addon, because `holdfast --help` reads it.
  */
-import { limits } from '../base/limits.js';
-import { checkLimits } from '../native/collection-limits.js';
-import { BACKUP_OPTIONS } from './backup-rows.js';
-import { DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS, STATEFUL_SET_WORDING } from './member-rows.js';
-import type { OpenOptions } from './open.js';
-import type { RespOptions } from './resp.js';
-import type { RowsOf, Scoped, StoreKind } from './rows.js';
-import { verbatim } from './syntax.js';
-import { TIMER_OPTIONS } from './timer-rows.js';
-import type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './tls.js';
-import * as kind from './value-kinds.js';
+import { limits } from '../base/limits.ts';
+import { checkLimits } from '../native/collection-limits.ts';
+import { BACKUP_OPTIONS } from './backup-rows.ts';
+import { DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS, STATEFUL_SET_WORDING } from './member-rows.ts';
+import type { OpenOptions } from './open.ts';
+import type { RespOptions } from './resp.ts';
+import type { RowsOf, Scoped, StoreKind } from './rows.ts';
+import { verbatim } from './syntax.ts';
+import { TIMER_OPTIONS } from './timer-rows.ts';
+import type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './tls.ts';
+import * as kind from './value-kinds.ts';
 
 /** A store in this process, with or without a log. */
 const DATA = ['data'] as const;

@@ -1,7 +1,7 @@
-import { TIMERS } from '../raft/limits.js';
-import type { Timers } from '../raft/types.js';
-import type { RowsOf } from './rows.js';
-import * as kind from './value-kinds.js';
+import { TIMERS } from '../raft/limits.ts';
+import type { Timers } from '../raft/types.ts';
+import type { RowsOf } from './rows.ts';
+import * as kind from './value-kinds.ts';
 
 /** Configurable election and lease timers, in milliseconds. */
 export interface TimerOptions

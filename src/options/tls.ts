@@ -1,8 +1,8 @@
 /** TLS options for peers, the RESP server and clients. */
-import { TlsSource, type Usage } from '../net/tls-files.js';
-import { checkGroup } from './rows.js';
-import { TLS_OPTIONS, TLS_WORDING } from './table.js';
-import { pemFile } from './value-kinds.js';
+import { TlsSource, type Usage } from '../net/tls-files.ts';
+import { checkGroup } from './rows.ts';
+import { TLS_OPTIONS, TLS_WORDING } from './table.ts';
+import { pemFile } from './value-kinds.ts';
 
 /** TLS for the RESP server. Files are PEM-encoded, and are reloaded within 2 seconds of a change. */
 export interface RespTlsOptions {

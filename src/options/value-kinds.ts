@@ -1,22 +1,22 @@
 /** The kinds of values that options have. Each kind has a check, a description, and if possible a text form. */
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { withoutCredentials } from '../base/errors.js';
-import { parseJson } from '../base/json-shape.js';
-import { isUrl, messageOf } from '../base/kinds.js';
-import { limits } from '../base/limits.js';
-import * as checks from '../base/option-checks.js';
-import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
-import type { Clock } from '../native/keyspace-clock.js';
-import { formatAddress, isAnyAddress, isDialable, parseAddress } from '../net/address.js';
-import { checkedSocketPath, isSocketPath } from '../platform/local-sockets.js';
-import { EVENTS, type Logger } from '../status/events.js';
-import { Health } from '../status/health.js';
-import { parseLocation } from './archive-location.js';
-import type { ListPeers, PeersOption } from './discovery.js';
-import type { StoreListeners } from './open.js';
-import { type Checked, checkGroup, type GroupWording, type Kind, type Rows, type StoreKind } from './rows.js';
-import * as syntax from './syntax.js';
+import { withoutCredentials } from '../base/errors.ts';
+import { parseJson } from '../base/json-shape.ts';
+import { isUrl, messageOf } from '../base/kinds.ts';
+import { limits } from '../base/limits.ts';
+import * as checks from '../base/option-checks.ts';
+import { type CollectionLimits, checkLimits } from '../native/collection-limits.ts';
+import type { Clock } from '../native/keyspace-clock.ts';
+import { formatAddress, isAnyAddress, isDialable, parseAddress } from '../net/address.ts';
+import { checkedSocketPath, isSocketPath } from '../platform/local-sockets.ts';
+import { EVENTS, type Logger } from '../status/events.ts';
+import { Health } from '../status/health.ts';
+import { parseLocation } from './archive-location.ts';
+import type { ListPeers, PeersOption } from './discovery.ts';
+import type { StoreListeners } from './open.ts';
+import { type Checked, checkGroup, type GroupWording, type Kind, type Rows, type StoreKind } from './rows.ts';
+import * as syntax from './syntax.ts';
 
 const MS_PER_HOUR = 3_600_000;
 const PORT_MAX = 65_535;

@@ -11,11 +11,11 @@ import {
 import { open, readFile, rename as renameOnce, stat, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { rethrowBug } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
-import { codeOf } from '../base/kinds.js';
-import { sleep } from '../base/timers.js';
-import { isLinux, isWindows } from './system.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { codeOf } from '../base/kinds.ts';
+import { sleep } from '../base/timers.ts';
+import { isLinux, isWindows } from './system.ts';
 
 /** The flags that open a pipe without waiting for its writer. Windows never waits, and lacks the second flag. */
 export const READ_WITHOUT_WAITING = constants.O_RDONLY | (constants.O_NONBLOCK ?? 0);

@@ -1,12 +1,12 @@
 /** The sockets between the processes of one host: Unix domain sockets, and named pipes on Windows. */
 import { closeSync, existsSync, fstatSync, openSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { rethrowBug } from '../base/bugs.js';
-import { digestOf } from '../base/digest.js';
-import { codeOf } from '../base/kinds.js';
-import { limits } from '../base/limits.js';
-import { isSameFile } from './files.js';
-import { isLinux, isWindows } from './system.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { digestOf } from '../base/digest.ts';
+import { codeOf } from '../base/kinds.ts';
+import { limits } from '../base/limits.ts';
+import { isSameFile } from './files.ts';
+import { isLinux, isWindows } from './system.ts';
 
 /**
  * Whether a socket is a file. It then has the protection of its folder, and stays behind if its process is killed. A named

@@ -4,11 +4,11 @@
  */
 
 import { rm } from 'node:fs/promises';
-import { tagged } from '../base/error-tags.js';
-import { HoldfastError, ioError } from '../base/errors.js';
-import { systemError } from '../base/system-error.js';
-import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.js';
-import { checkSavePath } from './ownership.js';
+import { tagged } from '../base/error-tags.ts';
+import { HoldfastError, ioError } from '../base/errors.ts';
+import { systemError } from '../base/system-error.ts';
+import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.ts';
+import { checkSavePath } from './ownership.ts';
 
 /** A new file under a temporary name. The caller opens it by that name to write it. */
 export class NewFile {

@@ -18,12 +18,12 @@ import {
 } from 'node:fs';
 import { lstat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { attempt, rethrowBug } from '../base/bugs.js';
-import { HoldfastError, ioError } from '../base/errors.js';
-import { codeOf } from '../base/kinds.js';
-import { native } from '../native/addon.js';
-import { userId } from './files.js';
-import { openPrivate, openPrivateSync } from './private-files.js';
+import { attempt, rethrowBug } from '../base/bugs.ts';
+import { HoldfastError, ioError } from '../base/errors.ts';
+import { codeOf } from '../base/kinds.ts';
+import { native } from '../native/addon.ts';
+import { userId } from './files.ts';
+import { openPrivate, openPrivateSync } from './private-files.ts';
 
 const ROOT = 0;
 const GROUP_READ_WRITE = 0o060;

@@ -6,9 +6,9 @@
  */
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { type FileHandle, mkdir, open } from 'node:fs/promises';
-import { native } from '../native/addon.js';
-import { type OpenFlags, withoutFollowing } from './files.js';
-import { isWindows } from './system.js';
+import { native } from '../native/addon.ts';
+import { type OpenFlags, withoutFollowing } from './files.ts';
+import { isWindows } from './system.ts';
 
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;

@@ -2,7 +2,7 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { basename, delimiter, extname, resolve } from 'node:path';
-import { isMacOs, isWindows, windowsFile } from './system.js';
+import { isMacOs, isWindows, windowsFile } from './system.ts';
 
 /** The signals that ask a process to end. Windows reports Ctrl-Break as SIGBREAK, and a closed console as SIGHUP. */
 export const END_SIGNALS = ['SIGINT', isWindows ? 'SIGBREAK' : 'SIGTERM', 'SIGHUP'] as const;

@@ -5,8 +5,8 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, readlinkSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt } from '../base/bugs.js';
-import { performance } from '../base/timers.js';
+import { attempt } from '../base/bugs.ts';
+import { performance } from '../base/timers.ts';
 
 export const isLinux = process.platform === 'linux';
 export const isMacOs = process.platform === 'darwin';

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { performance } from '../base/timers.js';
+import { performance } from '../base/timers.ts';
 
 const RDB_PREFIX = 'holdfast-rdb-';
 

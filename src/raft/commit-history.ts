@@ -1,5 +1,5 @@
-import { STORE_WITHIN_MS } from './limits.js';
-import type { LogIndex, Milliseconds } from './types.js';
+import { STORE_WITHIN_MS } from './limits.ts';
+import type { LogIndex, Milliseconds } from './types.ts';
 
 const SAMPLE_EVERY_MS = 250;
 

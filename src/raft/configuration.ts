@@ -3,9 +3,9 @@
  * configuration takes effect when its entry is appended, committed or not.
  */
 
-import { invariant } from './invariant.js';
-import { quorumValue } from './quorum.js';
-import type { LogIndex, MemberId } from './types.js';
+import { invariant } from './invariant.ts';
+import { quorumValue } from './quorum.ts';
+import type { LogIndex, MemberId } from './types.ts';
 
 /** A member: a named voting seat, held by at most one process at a time. */
 export interface Member {

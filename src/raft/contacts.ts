@@ -1,5 +1,5 @@
-import type { Core } from './core.js';
-import type { MemberId, Milliseconds } from './types.js';
+import type { Core } from './core.ts';
+import type { MemberId, Milliseconds } from './types.ts';
 
 /** The oldest heartbeat or pre-vote sent to a peer since we last heard from it. */
 interface Unanswered {

@@ -1,15 +1,15 @@
-import { type Configuration, electorateOf, hasVote, votersOf } from './configuration.js';
-import { Contacts } from './contacts.js';
-import { Delay } from './delay.js';
-import { rollCallGenerationOf } from './generation.js';
-import { Hosting } from './hosting.js';
-import { invariant } from './invariant.js';
-import { LIMITS } from './limits.js';
-import type { Log } from './log.js';
-import { Condition, Field } from './native-log.js';
-import { Output } from './output.js';
-import { majority } from './quorum.js';
-import type { Rules } from './rules.js';
+import { type Configuration, electorateOf, hasVote, votersOf } from './configuration.ts';
+import { Contacts } from './contacts.ts';
+import { Delay } from './delay.ts';
+import { rollCallGenerationOf } from './generation.ts';
+import { Hosting } from './hosting.ts';
+import { invariant } from './invariant.ts';
+import { LIMITS } from './limits.ts';
+import type { Log } from './log.ts';
+import { Condition, Field } from './native-log.ts';
+import { Output } from './output.ts';
+import { majority } from './quorum.ts';
+import type { Rules } from './rules.ts';
 import type {
   Debug,
   EntryId,
@@ -21,7 +21,7 @@ import type {
   Role,
   Term,
   Timers,
-} from './types.js';
+} from './types.ts';
 
 const NO_TIME = new Uint8Array(0);
 

@@ -1,6 +1,6 @@
-import type { Core } from './core.js';
-import { DELAY } from './limits.js';
-import type { Milliseconds } from './types.js';
+import type { Core } from './core.ts';
+import { DELAY } from './limits.ts';
+import type { Milliseconds } from './types.ts';
 
 /**
  * Measures the recent round-trip delay, and derives adaptive timeouts from it (rule E13).

@@ -1,8 +1,8 @@
-import type { Core } from './core.js';
-import type { VoterLease } from './lease.js';
-import { CAMPAIGN_DELAY_MS, LATE_MS } from './limits.js';
-import type { Recovery } from './recovery.js';
-import type { EntryId, MemberId, Milliseconds, PreVote, PreVoteReply, Vote, VoteReply } from './types.js';
+import type { Core } from './core.ts';
+import type { VoterLease } from './lease.ts';
+import { CAMPAIGN_DELAY_MS, LATE_MS } from './limits.ts';
+import type { Recovery } from './recovery.ts';
+import type { EntryId, MemberId, Milliseconds, PreVote, PreVoteReply, Vote, VoteReply } from './types.ts';
 
 /** The result of a round of votes or pre-votes. `won` and `lost` are final. */
 export type VoteResult = 'pending' | 'won' | 'lost';

@@ -1,8 +1,8 @@
-import type { Configuration } from './configuration.js';
-import type { Core } from './core.js';
-import { restHeartbeatMs } from './limits.js';
-import { Field } from './native-log.js';
-import { ReadLease } from './read-lease.js';
+import type { Configuration } from './configuration.ts';
+import type { Core } from './core.ts';
+import { restHeartbeatMs } from './limits.ts';
+import { Field } from './native-log.ts';
+import { ReadLease } from './read-lease.ts';
 import type {
   EntryId,
   Heartbeat,
@@ -11,7 +11,7 @@ import type {
   MemberId,
   Milliseconds,
   SnapshotVerdict,
-} from './types.js';
+} from './types.ts';
 
 /** Handles heartbeats, lease grants and snapshots from the current leader. The native log handles entries. */
 export class Follower {

@@ -1,4 +1,4 @@
-import type { Term } from './types.js';
+import type { Term } from './types.ts';
 
 /**
  * The number of terms in a generation. Each attempt at a roll call (the election that follows the loss of a majority)

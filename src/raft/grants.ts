@@ -1,8 +1,8 @@
-import type { Core } from './core.js';
-import type { Lease, VoterLease } from './lease.js';
-import { GRANT_PAUSE_MS } from './limits.js';
-import type { Replication } from './replication.js';
-import type { HeartbeatReply, LeaseReturn, LogIndex, MemberId, Milliseconds } from './types.js';
+import type { Core } from './core.ts';
+import type { Lease, VoterLease } from './lease.ts';
+import { GRANT_PAUSE_MS } from './limits.ts';
+import type { Replication } from './replication.ts';
+import type { HeartbeatReply, LeaseReturn, LogIndex, MemberId, Milliseconds } from './types.ts';
 
 /** The read leases that one follower may hold. */
 interface Grant {

@@ -1,7 +1,7 @@
-import type { Core } from './core.js';
-import { Supply } from './native-log.js';
-import type { Progress } from './progress.js';
-import type { EntryId, FollowerStatus, HeartbeatReply, Milliseconds } from './types.js';
+import type { Core } from './core.ts';
+import { Supply } from './native-log.ts';
+import type { Progress } from './progress.ts';
+import type { EntryId, FollowerStatus, HeartbeatReply, Milliseconds } from './types.ts';
 
 /**
  * Decides which processes host a shard's data, and therefore what the leader sends to each. This base class implements

@@ -1,12 +1,12 @@
-import { CommitHistory } from './commit-history.js';
-import { type Configuration, checkChange, encodeConfiguration, votersOf } from './configuration.js';
-import type { Core } from './core.js';
-import { Grants } from './grants.js';
-import { Lease, type VoterLease } from './lease.js';
-import { ALONE_MS, LATE_MS, MIN_BYTES_PER_MS, restHeartbeatMs } from './limits.js';
-import { Condition, Field } from './native-log.js';
-import type { Reads } from './reads.js';
-import { Replication } from './replication.js';
+import { CommitHistory } from './commit-history.ts';
+import { type Configuration, checkChange, encodeConfiguration, votersOf } from './configuration.ts';
+import type { Core } from './core.ts';
+import { Grants } from './grants.ts';
+import { Lease, type VoterLease } from './lease.ts';
+import { ALONE_MS, LATE_MS, MIN_BYTES_PER_MS, restHeartbeatMs } from './limits.ts';
+import { Condition, Field } from './native-log.ts';
+import type { Reads } from './reads.ts';
+import { Replication } from './replication.ts';
 import type {
   AppendReply,
   HeartbeatReply,
@@ -16,7 +16,7 @@ import type {
   Milliseconds,
   ProposalRefusal,
   SnapshotReply,
-} from './types.js';
+} from './types.ts';
 
 /** A message from a follower to its leader. */
 export type FollowerReply = HeartbeatReply | AppendReply | SnapshotReply | LeaseReturn;

@@ -1,7 +1,7 @@
-import { quorumOf } from './configuration.js';
-import type { Core } from './core.js';
-import { ALONE_MS, REST_AFTER_MS } from './limits.js';
-import type { LogIndex, MemberId, Milliseconds, RaftOptions } from './types.js';
+import { quorumOf } from './configuration.ts';
+import type { Core } from './core.ts';
+import { ALONE_MS, REST_AFTER_MS } from './limits.ts';
+import type { LogIndex, MemberId, Milliseconds, RaftOptions } from './types.ts';
 
 /**
  * The voter's side of the leader lease. Accepting a message from a leader promises that leader `leaseMs` in which no

@@ -1,5 +1,5 @@
-import { invariant } from './invariant.js';
-import type { Limits, Timers } from './types.js';
+import { invariant } from './invariant.ts';
+import type { Limits, Timers } from './types.ts';
 
 /** Default limits of all queues of the Raft core. */
 export const LIMITS: Limits = {

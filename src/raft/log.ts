@@ -1,7 +1,7 @@
-import { type Configuration, ConfigurationHistory, decodeConfiguration } from './configuration.js';
-import { invariant } from './invariant.js';
-import { entryKindCode, entryKindOf, Field, type NativeEntry, type NativeLog } from './native-log.js';
-import type { Entry, EntryId, EntryKind, LogIndex, Milliseconds, Term } from './types.js';
+import { type Configuration, ConfigurationHistory, decodeConfiguration } from './configuration.ts';
+import { invariant } from './invariant.ts';
+import { entryKindCode, entryKindOf, Field, type NativeEntry, type NativeLog } from './native-log.ts';
+import type { Entry, EntryId, EntryKind, LogIndex, Milliseconds, Term } from './types.ts';
 
 /**
  * Wraps a shard's native log and tracks the configurations in it. Native code appends, commits and applies entries

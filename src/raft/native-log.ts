@@ -3,7 +3,7 @@
  * progress, and the durable, commit and applied indexes. The core owns term, vote, role, membership and leases, and
  * drives the native module.
  */
-import type { EntryKind, LogIndex, MemberId, Milliseconds, Term } from './types.js';
+import type { EntryKind, LogIndex, MemberId, Milliseconds, Term } from './types.ts';
 
 /** Offsets into the typed array in which native code publishes the log's state. Must match `fields_of` there. */
 export const Field = {

@@ -1,6 +1,6 @@
-import type { Log } from './log.js';
-import { Condition, Field } from './native-log.js';
-import type { HardState, Message, Milliseconds, ReadState } from './types.js';
+import type { Log } from './log.ts';
+import { Condition, Field } from './native-log.ts';
+import type { HardState, Message, Milliseconds, ReadState } from './types.ts';
 
 /** A message that must not be sent until the disk write with sequence number `write` has completed. */
 interface Held {

@@ -1,6 +1,6 @@
-import type { Log } from './log.js';
-import { FollowerField, Supply } from './native-log.js';
-import type { FollowerStatus, LogIndex, MemberId, Milliseconds } from './types.js';
+import type { Log } from './log.ts';
+import { FollowerField, Supply } from './native-log.ts';
+import type { FollowerStatus, LogIndex, MemberId, Milliseconds } from './types.ts';
 
 const STATES = ['probe', 'replicate', 'snapshot'] as const;
 /**

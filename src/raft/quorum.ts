@@ -1,4 +1,4 @@
-import type { MemberId } from './types.js';
+import type { MemberId } from './types.ts';
 
 /** The voters of a shard, as listed in its status and in its leader's reports. */
 export interface Electorate {

@@ -1,16 +1,16 @@
-import { type Configuration, electorateOf, encodeConfiguration, versionOf } from './configuration.js';
-import { Core } from './core.js';
-import { Election, type VoteResult } from './election.js';
-import { Follower } from './follower.js';
-import type { Hosting } from './hosting.js';
-import { invariant } from './invariant.js';
-import { type FollowerReply, Leadership } from './leadership.js';
-import { VoterLease } from './lease.js';
-import { checkTimers } from './limits.js';
-import { Field } from './native-log.js';
-import { Reads } from './reads.js';
-import { Recovery } from './recovery.js';
-import { Rules } from './rules.js';
+import { type Configuration, electorateOf, encodeConfiguration, versionOf } from './configuration.ts';
+import { Core } from './core.ts';
+import { Election, type VoteResult } from './election.ts';
+import { Follower } from './follower.ts';
+import type { Hosting } from './hosting.ts';
+import { invariant } from './invariant.ts';
+import { type FollowerReply, Leadership } from './leadership.ts';
+import { VoterLease } from './lease.ts';
+import { checkTimers } from './limits.ts';
+import { Field } from './native-log.ts';
+import { Reads } from './reads.ts';
+import { Recovery } from './recovery.ts';
+import { Rules } from './rules.ts';
 import type {
   Debug,
   EntryId,
@@ -31,7 +31,7 @@ import type {
   Term,
   TimeoutNow,
   VoteReply,
-} from './types.js';
+} from './types.ts';
 
 /**
  * Whether the receiver adopts a higher term in this message. A pre-vote and its grant contain a term that is

@@ -1,5 +1,5 @@
-import type { Core } from './core.js';
-import type { LeaseGrant, LogIndex, Milliseconds, ReadLeaseChange } from './types.js';
+import type { Core } from './core.ts';
+import type { LeaseGrant, LogIndex, Milliseconds, ReadLeaseChange } from './types.ts';
 
 /**
  * The follower's side of a read lease: requests it, accepts grants, and returns it (rules F1, F4 and F6).

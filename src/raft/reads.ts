@@ -1,5 +1,5 @@
-import type { Core } from './core.js';
-import type { LogIndex, MemberId, ReadIndex, ReadIndexReply } from './types.js';
+import type { Core } from './core.ts';
+import type { LogIndex, MemberId, ReadIndex, ReadIndexReply } from './types.ts';
 
 interface PendingRead {
   readonly id: number;

@@ -1,8 +1,8 @@
 /** Elections after a power failure, if entries are acknowledged before they are synced (rules P1 to P4). */
-import type { Core } from './core.js';
-import { RECOVERY_TIMEOUTS } from './limits.js';
-import { Field } from './native-log.js';
-import type { MemberId, Milliseconds, RaftOptions } from './types.js';
+import type { Core } from './core.ts';
+import { RECOVERY_TIMEOUTS } from './limits.ts';
+import { Field } from './native-log.ts';
+import type { MemberId, Milliseconds, RaftOptions } from './types.ts';
 
 /**
  * Keeps a peer that may have lost acknowledged entries out of elections while other peers may still have them.

@@ -1,8 +1,8 @@
-import { versionOf, votersOf } from './configuration.js';
-import type { Core } from './core.js';
-import type { Lease } from './lease.js';
-import { Field, FollowerField, Supply } from './native-log.js';
-import { Progress } from './progress.js';
+import { versionOf, votersOf } from './configuration.ts';
+import type { Core } from './core.ts';
+import type { Lease } from './lease.ts';
+import { Field, FollowerField, Supply } from './native-log.ts';
+import { Progress } from './progress.ts';
 import type {
   EntryId,
   FollowerStatus,
@@ -10,7 +10,7 @@ import type {
   MemberId,
   Milliseconds,
   SnapshotReply,
-} from './types.js';
+} from './types.ts';
 
 const FOLLOWER_FIELDS = Object.keys(FollowerField).length;
 

@@ -1,7 +1,7 @@
-import { type Configuration, quorumOf } from './configuration.js';
-import { rollCallGenerationOf } from './generation.js';
-import { quorumValue } from './quorum.js';
-import type { EntryId, LogIndex, MemberId, Milliseconds, Term, Timers } from './types.js';
+import { type Configuration, quorumOf } from './configuration.ts';
+import { rollCallGenerationOf } from './generation.ts';
+import { quorumValue } from './quorum.ts';
+import type { EntryId, LogIndex, MemberId, Milliseconds, Term, Timers } from './types.ts';
 
 /** The state that decides whether a lease serves reads. */
 export interface LeaseState {

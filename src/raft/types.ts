@@ -6,7 +6,7 @@
  * fractions.
  */
 
-import type { Log } from './log.js';
+import type { Log } from './log.ts';
 
 /** A Raft term (thesis, 3.3). Starts at 0 and never decreases. */
 export type Term = number;

@@ -1,7 +1,7 @@
-import { native } from '../native/addon.js';
-import { step } from './corrupt.js';
-import { FACT, FactReader } from './facts.js';
-import { openSource, type RdbSource } from './source.js';
+import { native } from '../native/addon.ts';
+import { step } from './corrupt.ts';
+import { FACT, FactReader } from './facts.ts';
+import { openSource, type RdbSource } from './source.ts';
 
 /** The longest string of Redis. No value is read here, so this only keeps the parser from refusing a field. */
 const VALUE_BYTES_MAX = 512 * 1024 * 1024;

@@ -1,11 +1,11 @@
 import { tmpdir } from 'node:os';
-import { native } from '../native/addon.js';
-import type { Checked } from '../native/addon-rdb.js';
-import { step } from './corrupt.js';
-import { rdbWork } from './jobs.js';
-import { checkOptions, listenerOf } from './options.js';
-import { feed, type Listener, type OpenSource, openSource, pathOf, type RdbSource } from './source.js';
-import { runWatched, type Watched } from './watched.js';
+import { native } from '../native/addon.ts';
+import type { Checked } from '../native/addon-rdb.ts';
+import { step } from './corrupt.ts';
+import { rdbWork } from './jobs.ts';
+import { checkOptions, listenerOf } from './options.ts';
+import { feed, type Listener, type OpenSource, openSource, pathOf, type RdbSource } from './source.ts';
+import { runWatched, type Watched } from './watched.ts';
 
 export type { Checked };
 

@@ -1,5 +1,5 @@
 /** Marks files in which each shard has its own point in time, or which lack shards. */
-import { readAuxFields } from './aux-fields.js';
+import { readAuxFields } from './aux-fields.ts';
 
 /** The AUX field of such a file, with its value. */
 export const PER_SHARD_FIELD = ['holdfast-consistency', 'per-shard'] as const;

@@ -1,5 +1,5 @@
-import { HoldfastError } from '../base/errors.js';
-import { isError } from '../base/kinds.js';
+import { HoldfastError } from '../base/errors.ts';
+import { isError } from '../base/kinds.ts';
 
 /** Thrown for a corrupt RDB file. Its `code` is `CORRUPT`. */
 export class CorruptRdbError extends HoldfastError {

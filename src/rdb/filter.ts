@@ -1,4 +1,4 @@
-import type { Bytes, NativeRdbFilter } from '../native/addon.js';
+import type { Bytes, NativeRdbFilter } from '../native/addon.ts';
 
 /** Type names as `TYPE` returns them. `module` stands for all module types. */
 export type RdbType = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream' | 'array' | 'module';

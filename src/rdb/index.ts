@@ -4,20 +4,20 @@
  */
 
 import { resolve } from 'node:path';
-import { type NativeLoaded, type NativeRdbRequestStats, native } from '../native/addon.js';
-import type { NativeRdbRequestOptions } from '../native/addon-rdb.js';
-import { type KeyFilter, nativeFilter } from './filter.js';
-import { rdbWork } from './jobs.js';
-import { resultOf, translated, whenFree } from './native-jobs.js';
-import { pieces } from './pieces.js';
-import type { Watched } from './watched.js';
+import { type NativeLoaded, type NativeRdbRequestStats, native } from '../native/addon.ts';
+import type { NativeRdbRequestOptions } from '../native/addon-rdb.ts';
+import { type KeyFilter, nativeFilter } from './filter.ts';
+import { rdbWork } from './jobs.ts';
+import { resultOf, translated, whenFree } from './native-jobs.ts';
+import { pieces } from './pieces.ts';
+import type { Watched } from './watched.ts';
 
-export { checkRdb } from './check.js';
-export type { KeyFilter } from './filter.js';
-export { Jobs } from './native-jobs.js';
-export { closePool } from './pool.js';
-export { type SaveOptions, type SaveResult, saveFile, saveSnapshot, takeSnapshot } from './save.js';
-export type { Watched } from './watched.js';
+export { checkRdb } from './check.ts';
+export type { KeyFilter } from './filter.ts';
+export { Jobs } from './native-jobs.ts';
+export { closePool } from './pool.ts';
+export { type SaveOptions, type SaveResult, saveFile, saveSnapshot, takeSnapshot } from './save.ts';
+export type { Watched } from './watched.ts';
 
 /**
  * Replaces the content of a keyspace by that of an RDB file, such as a snapshot. Expired keys are skipped. If the

@@ -4,14 +4,14 @@ import { once } from 'node:events';
 import { readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
-import { isBug } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
-import { isError } from '../base/kinds.js';
-import { shortageOf } from '../base/shortage.js';
-import { nextTurn as immediate } from '../base/timers.js';
-import { ThreadLink } from '../native/thread-link.js';
-import { READ_WITHOUT_WAITING } from '../platform/files.js';
-import { CorruptRdbError, ownCode } from './corrupt.js';
+import { isBug } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { isError } from '../base/kinds.ts';
+import { shortageOf } from '../base/shortage.ts';
+import { nextTurn as immediate } from '../base/timers.ts';
+import { ThreadLink } from '../native/thread-link.ts';
+import { READ_WITHOUT_WAITING } from '../platform/files.ts';
+import { CorruptRdbError, ownCode } from './corrupt.ts';
 import {
   BEGUN,
   type CallerCalls,
@@ -20,7 +20,7 @@ import {
   type Outcome,
   PIECES_AHEAD,
   WAITING,
-} from './jobs.js';
+} from './jobs.ts';
 
 /** Size of a read. */
 const READ_BYTES = 128 * 1024;

@@ -2,9 +2,9 @@
 
 import { fileURLToPath } from 'node:url';
 import type { MessagePort } from 'node:worker_threads';
-import type { Shortage } from '../base/shortage.js';
-import type { Native, NativeRdbRequestOptions } from '../native/addon.js';
-import type { CorruptRdbError } from './corrupt.js';
+import type { Shortage } from '../base/shortage.ts';
+import type { Native, NativeRdbRequestOptions } from '../native/addon.ts';
+import type { CorruptRdbError } from './corrupt.ts';
 
 /**
  * Values of a job's `state`. Both threads change it with `Atomics.compareExchange`, so a job is either started or

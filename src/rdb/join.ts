@@ -1,6 +1,6 @@
-import { type KeyFilter, nativeFilter } from './filter.js';
-import { rdbWork } from './jobs.js';
-import { runWatched, type Watched } from './watched.js';
+import { type KeyFilter, nativeFilter } from './filter.ts';
+import { rdbWork } from './jobs.ts';
+import { runWatched, type Watched } from './watched.ts';
 
 /** Options of {@link joinFiles}. */
 export interface JoinOptions extends Watched {

@@ -1,11 +1,11 @@
 /** Jobs on native threads: saves, loads and digests. The calling thread polls their progress. */
 
-import { systemError } from '../base/system-error.js';
-import { sleep } from '../base/timers.js';
-import type { NativeJob } from '../native/addon.js';
-import { asFailure, step } from './corrupt.js';
-import { threadsMax } from './pool.js';
-import type { Watched } from './watched.js';
+import { systemError } from '../base/system-error.ts';
+import { sleep } from '../base/timers.ts';
+import type { NativeJob } from '../native/addon.ts';
+import { asFailure, step } from './corrupt.ts';
+import { threadsMax } from './pool.ts';
+import type { Watched } from './watched.ts';
 
 /** Interval for polling the native threads. */
 const LOOK_EVERY_MS = 2;

@@ -1,8 +1,8 @@
 /** Helpers of the tools: checks of options, and progress of tools that run on the calling thread. */
 
-import { record, trueOrFalse, unknownNames } from '../base/option-checks.js';
-import type { Listener } from './source.js';
-import type { Watched } from './watched.js';
+import { record, trueOrFalse, unknownNames } from '../base/option-checks.ts';
+import type { Listener } from './source.ts';
+import type { Watched } from './watched.ts';
 
 /** Reports progress to the caller. Throws if the signal is aborted. */
 export function listenerOf({ onProgress, signal }: Watched): Listener {

@@ -1,10 +1,10 @@
 /** The RDB files of a cluster with partial replication. */
 import { stat } from 'node:fs/promises';
-import { rethrowBug } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
-import { codeOf } from '../base/kinds.js';
-import type { Consistency } from './consistency.js';
-import type { SaveOptions } from './save.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { codeOf } from '../base/kinds.ts';
+import type { Consistency } from './consistency.ts';
+import type { SaveOptions } from './save.ts';
 
 /** How the leaders write the files of their shards. */
 export type SaveFormat = Required<Pick<SaveOptions, 'version' | 'compress'>>;

@@ -1,7 +1,7 @@
 /** Runs a job that returns its result in chunks. The thread is at most a few chunks ahead of the reader. */
-import { Waiters } from '../base/wait.js';
-import type { Work } from './jobs.js';
-import { start } from './pool.js';
+import { Waiters } from '../base/wait.ts';
+import type { Work } from './jobs.ts';
+import { start } from './pool.ts';
 
 /** Iterates over the chunks of a job's result. Leaving the loop early cancels the job. */
 export async function* pieces(

@@ -6,16 +6,16 @@ import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { MessageChannel } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
-import { detached } from '../base/async-context.js';
-import { attempt } from '../base/bugs.js';
-import { HoldfastError, internalError } from '../base/errors.js';
-import { messageOf } from '../base/kinds.js';
-import { shortageError } from '../base/shortage.js';
-import { nextTurn } from '../base/timers.js';
-import { deferred } from '../base/wait.js';
-import { ThreadLink } from '../native/thread-link.js';
-import { withoutPreloads } from '../native/threads.js';
-import { CorruptRdbError } from './corrupt.js';
+import { detached } from '../base/async-context.ts';
+import { attempt } from '../base/bugs.ts';
+import { HoldfastError, internalError } from '../base/errors.ts';
+import { messageOf } from '../base/kinds.ts';
+import { shortageError } from '../base/shortage.ts';
+import { nextTurn } from '../base/timers.ts';
+import { deferred } from '../base/wait.ts';
+import { ThreadLink } from '../native/thread-link.ts';
+import { withoutPreloads } from '../native/threads.ts';
+import { CorruptRdbError } from './corrupt.ts';
 import {
   CANCELLED,
   type CallerCalls,
@@ -24,7 +24,7 @@ import {
   type Outcome,
   WAITING,
   type Work,
-} from './jobs.js';
+} from './jobs.ts';
 
 /** More threads would compete for the disk and the segment locks. */
 const THREADS_MAX = 4;

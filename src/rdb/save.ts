@@ -1,20 +1,20 @@
 /** Saves keyspaces as RDB files. Native threads encode a snapshot and write the file. */
 
 import { resolve } from 'node:path';
-import { codeOf } from '../base/kinds.js';
-import { Headroom } from '../disk/log-headroom.js';
+import { codeOf } from '../base/kinds.ts';
+import { Headroom } from '../disk/log-headroom.ts';
 import {
   type NativeSaved,
   type NativeSnapshot,
   type NativeSnapshotOptions,
   native,
-} from '../native/addon.js';
-import { inspect } from '../native/inspection.js';
-import { ofFile } from '../platform/new-file.js';
-import { checkSavePath } from '../platform/ownership.js';
-import { pause, resultOf, translated, whenFree } from './native-jobs.js';
-import { threadsMax } from './pool.js';
-import type { Watched } from './watched.js';
+} from '../native/addon.ts';
+import { inspect } from '../native/inspection.ts';
+import { ofFile } from '../platform/new-file.ts';
+import { checkSavePath } from '../platform/ownership.ts';
+import { pause, resultOf, translated, whenFree } from './native-jobs.ts';
+import { threadsMax } from './pool.ts';
+import type { Watched } from './watched.ts';
 
 /** RDB versions that can be written. */
 export const RDB_VERSIONS: readonly number[] = [9, 10, 11, 12];

@@ -6,13 +6,13 @@ import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { isSharedArrayBuffer, isUint8Array } from 'node:util/types';
-import { logBug } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
-import { isUrl } from '../base/kinds.js';
-import { nextTurn } from '../base/timers.js';
-import { untilAborted } from '../base/wait.js';
-import { READ_WITHOUT_WAITING } from '../platform/files.js';
-import { asFailure } from './corrupt.js';
+import { logBug } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { isUrl } from '../base/kinds.ts';
+import { nextTurn } from '../base/timers.ts';
+import { untilAborted } from '../base/wait.ts';
+import { READ_WITHOUT_WAITING } from '../platform/files.ts';
+import { asFailure } from './corrupt.ts';
 
 /** An RDB file: its path, its bytes, or a stream of chunks, such as a Readable or a socket. */
 export type RdbSource = string | URL | Uint8Array | AsyncIterable<Uint8Array>;

@@ -3,11 +3,11 @@
  * most of the time, so they do not count for the limit of `whenFree`. Otherwise two peers that send to each
  * other could both lack a job to load with.
  */
-import { logBug } from '../base/bugs.js';
-import { type NativeJob, type NativeLoaded, type NativeSnapshot, native } from '../native/addon.js';
-import type { NativeRdbPipe } from '../native/addon-rdb.js';
-import { pause, resultOf, translated } from './native-jobs.js';
-import { threadsMax } from './pool.js';
+import { logBug } from '../base/bugs.ts';
+import { type NativeJob, type NativeLoaded, type NativeSnapshot, native } from '../native/addon.ts';
+import type { NativeRdbPipe } from '../native/addon-rdb.ts';
+import { pause, resultOf, translated } from './native-jobs.ts';
+import { threadsMax } from './pool.ts';
 
 /** A write resolves when at most this number of bytes waits for the loader. */
 const UNREAD_BYTES_MAX = 1024 * 1024;

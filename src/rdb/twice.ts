@@ -1,7 +1,7 @@
 /** A check for files that are read twice: first to verify them, then to use them. */
 import { stat } from 'node:fs/promises';
-import { rethrowBug } from '../base/bugs.js';
-import { HoldfastError } from '../base/errors.js';
+import { rethrowBug } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
 
 /**
  * Throws if the path is a pipe, a device or a directory. Missing files are reported later by the code that

@@ -1,5 +1,5 @@
-import type { Work } from './jobs.js';
-import { start } from './pool.js';
+import type { Work } from './jobs.ts';
+import { start } from './pool.ts';
 
 /** Options for long-running operations. */
 export interface Watched {

@@ -1,15 +1,15 @@
 /** The worker thread that reads RDB files. Piscina loads this module and calls its default export for each job. */
 
 import { truncate } from 'node:fs/promises';
-import { HoldfastError } from '../base/errors.js';
-import { codeOf, messageOf } from '../base/kinds.js';
-import { writerWithHeadroom } from '../disk/log-headroom.js';
-import { native } from '../native/addon.js';
-import { openPrivate } from '../platform/private-files.js';
-import { checkFrom } from './check.js';
-import { type Client, readAll, serve } from './job-thread.js';
-import type { Job, RdbOrder } from './jobs.js';
-import { openFile } from './source.js';
+import { HoldfastError } from '../base/errors.ts';
+import { codeOf, messageOf } from '../base/kinds.ts';
+import { writerWithHeadroom } from '../disk/log-headroom.ts';
+import { native } from '../native/addon.ts';
+import { openPrivate } from '../platform/private-files.ts';
+import { checkFrom } from './check.ts';
+import { type Client, readAll, serve } from './job-thread.ts';
+import type { Job, RdbOrder } from './jobs.ts';
+import { openFile } from './source.ts';
 
 async function requests(
   { path, options }: RdbOrder & { kind: 'requests' },

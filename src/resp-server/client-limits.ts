@@ -1,10 +1,10 @@
-import { logBug } from '../base/bugs.js';
-import { limits } from '../base/limits.js';
-import { everyTick } from '../base/ticks.js';
-import { ENTRIES_SKIPPED } from '../commands/feeds/sources.js';
-import { native } from '../native/addon.js';
-import type { Client, ServerContext } from './client.js';
-import type { ClientSettings, OutputLimit } from './client-settings.js';
+import { logBug } from '../base/bugs.ts';
+import { limits } from '../base/limits.ts';
+import { everyTick } from '../base/ticks.ts';
+import { ENTRIES_SKIPPED } from '../commands/feeds/sources.ts';
+import { native } from '../native/addon.ts';
+import type { Client, ServerContext } from './client.ts';
+import type { ClientSettings, OutputLimit } from './client-settings.ts';
 
 const CHECK_EVERY_MS = 1_000;
 /** A stranger can cause any number of reports, and each one is a line in the log of the application. */

@@ -1,10 +1,10 @@
 /** `CLIENT LIST`, `KILL` and `UNBLOCK`, which select among the clients of all processes that share the directory. */
 
-import { sleep } from '../base/timers.js';
-import { isReply } from '../engine/engine.js';
-import { native } from '../native/addon.js';
-import * as encode from '../resp/codec/encode.js';
-import type { Client, ServerContext } from './client.js';
+import { sleep } from '../base/timers.ts';
+import { isReply } from '../engine/engine.ts';
+import { native } from '../native/addon.ts';
+import * as encode from '../resp/codec/encode.ts';
+import type { Client, ServerContext } from './client.ts';
 import {
   excerpt,
   integerOf,
@@ -13,8 +13,8 @@ import {
   type Run,
   SYNTAX_ERROR,
   wrongSubcommand,
-} from './command.js';
-import { onEveryThread } from './threads.js';
+} from './command.ts';
+import { onEveryThread } from './threads.ts';
 
 /** Peers do not connect to the RESP server, so `MASTER` selects no client. */
 const TYPES = ['NORMAL', 'PUBSUB', 'MASTER', 'REPLICA'] as const;

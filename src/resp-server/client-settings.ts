@@ -1,10 +1,10 @@
 /** The limits of Redis clients that `CONFIG SET` can change. They apply to this process, and `client-limits.ts` enforces them. */
-import { limits } from '../base/limits.js';
-import { parseSize } from '../base/option-checks.js';
-import { native } from '../native/addon.js';
-import { integerOf } from './command.js';
-import { IGNORED_DEFAULTS } from './ignored-settings.js';
-import { SharedValue, valueMemory } from './shared/shared-value.js';
+import { limits } from '../base/limits.ts';
+import { parseSize } from '../base/option-checks.ts';
+import { native } from '../native/addon.ts';
+import { integerOf } from './command.ts';
+import { IGNORED_DEFAULTS } from './ignored-settings.ts';
+import { SharedValue, valueMemory } from './shared/shared-value.ts';
 
 const MiB = 1024 * 1024;
 const INT_MAX = 2 ** 31 - 1;

@@ -1,27 +1,27 @@
 /** The state of a Redis client, and of the server for commands such as `INFO`. */
 
-import type { EncodedExecutor } from '../commands/executor.js';
-import type { Cluster } from '../engine/engine.js';
-import type { MemberReply } from '../engine/member-requests.js';
-import type { SaveServices } from '../engine/saves.js';
-import type { UpstreamStatus } from '../engine/upstream-status.js';
-import type { Encoded, ReplyEncoding } from '../native/addon.js';
-import type { Discovery } from '../options/resp.js';
-import type { StoreEvents } from '../status/events.js';
-import type { StoreStatus } from '../status/status.js';
-import type { ClientLimits } from './client-limits.js';
-import type { ClientSettings } from './client-settings.js';
-import type { Distribution } from './distribution.js';
-import type { Inbox } from './inbox.js';
-import type { Topology } from './nodes.js';
-import type { ReplicaOfSettings } from './replicaof-settings.js';
-import type { SharedCounters } from './shared/shared-counters.js';
-import type { SharedValue } from './shared/shared-value.js';
-import type { Subscriptions } from './subscriptions.js';
-import type { Tracking } from './tracking.js';
-import type { User } from './users/rules.js';
-import type { UsersChange } from './users/shared-users.js';
-import type { Users } from './users/users.js';
+import type { EncodedExecutor } from '../commands/executor.ts';
+import type { Cluster } from '../engine/engine.ts';
+import type { MemberReply } from '../engine/member-requests.ts';
+import type { SaveServices } from '../engine/saves.ts';
+import type { UpstreamStatus } from '../engine/upstream-status.ts';
+import type { Encoded, ReplyEncoding } from '../native/addon.ts';
+import type { Discovery } from '../options/resp.ts';
+import type { StoreEvents } from '../status/events.ts';
+import type { StoreStatus } from '../status/status.ts';
+import type { ClientLimits } from './client-limits.ts';
+import type { ClientSettings } from './client-settings.ts';
+import type { Distribution } from './distribution.ts';
+import type { Inbox } from './inbox.ts';
+import type { Topology } from './nodes.ts';
+import type { ReplicaOfSettings } from './replicaof-settings.ts';
+import type { SharedCounters } from './shared/shared-counters.ts';
+import type { SharedValue } from './shared/shared-value.ts';
+import type { Subscriptions } from './subscriptions.ts';
+import type { Tracking } from './tracking.ts';
+import type { User } from './users/rules.ts';
+import type { UsersChange } from './users/shared-users.ts';
+import type { Users } from './users/users.ts';
 
 /** How `CLIENT UNBLOCK` ends a wait: like a timeout, or with an error. */
 export type UnblockKind = 'TIMEOUT' | 'ERROR';

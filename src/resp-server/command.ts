@@ -1,13 +1,13 @@
 /** What the commands of the connection and the server have in common. */
 
-import { sleep } from '../base/timers.js';
-import type { Request } from '../commands/executor.js';
-import type { Encoded } from '../native/addon.js';
-import { excerpt, nameOf } from '../resp/codec/arguments.js';
-import * as encode from '../resp/codec/encode.js';
-import type { Client, ServerContext } from './client.js';
-import type { Goal } from './distribution.js';
-import { CATALOG } from './reference/catalog.js';
+import { sleep } from '../base/timers.ts';
+import type { Request } from '../commands/executor.ts';
+import type { Encoded } from '../native/addon.ts';
+import { excerpt, nameOf } from '../resp/codec/arguments.ts';
+import * as encode from '../resp/codec/encode.ts';
+import type { Client, ServerContext } from './client.ts';
+import type { Goal } from './distribution.ts';
+import { CATALOG } from './reference/catalog.ts';
 
 export { excerpt, nameOf };
 

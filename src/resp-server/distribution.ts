@@ -1,10 +1,10 @@
 import type { ReadStream } from 'node:fs';
-import type { Reader } from '../commands/feeds/local-sources.js';
-import type { StoreStatus } from '../status/status.js';
-import type { Client, ServerContext } from './client.js';
-import type { Run } from './command.js';
-import type { Node, Topology, Votes } from './nodes.js';
-import type { Field } from './statistics.js';
+import type { Reader } from '../commands/feeds/local-sources.ts';
+import type { StoreStatus } from '../status/status.ts';
+import type { Client, ServerContext } from './client.ts';
+import type { Run } from './command.ts';
+import type { Node, Topology, Votes } from './nodes.ts';
+import type { Field } from './statistics.ts';
 
 /** What a client of `WAIT` or `WAITAOF` waits for. `T` is the progress, which the command returns. */
 export interface Goal<T> {

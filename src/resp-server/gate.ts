@@ -1,5 +1,5 @@
 /** A check that every request of a client has to pass before it runs or is queued. */
-import type { Client, ServerContext } from './client.js';
+import type { Client, ServerContext } from './client.ts';
 
 /** A request for a known command with a valid number of arguments. */
 export interface GatedRequest {

@@ -6,13 +6,13 @@
  * invalidation of that write. The client would then react to it with the old value in its cache.
  */
 
-import { logBug } from '../base/bugs.js';
-import { clearImmediate, setImmediate } from '../base/timers.js';
-import { native } from '../native/addon.js';
-import type { NativeSubscriber } from '../native/addon-subscriber.js';
-import { wakeUpSocket } from '../native/wake-up-socket.js';
-import type { Client, ServerContext } from './client.js';
-import { onEveryThread } from './threads.js';
+import { logBug } from '../base/bugs.ts';
+import { clearImmediate, setImmediate } from '../base/timers.ts';
+import { native } from '../native/addon.ts';
+import type { NativeSubscriber } from '../native/addon-subscriber.ts';
+import { wakeUpSocket } from '../native/wake-up-socket.ts';
+import type { Client, ServerContext } from './client.ts';
+import { onEveryThread } from './threads.ts';
 
 /** Receives the content of an {@link Inbox}. */
 export interface InboxOwner {

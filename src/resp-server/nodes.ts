@@ -1,7 +1,7 @@
 /** The peers as masters and replicas. `topology/view.ts` derives them from the status of the store. */
 
-import type { Address } from '../net/address.js';
-import type { StoreStatus } from '../status/status.js';
+import type { Address } from '../net/address.ts';
+import type { StoreStatus } from '../status/status.ts';
 
 /** A member or replica. Without a port that the clients of this peer can use, `port` is 0. */
 export interface Node extends Address {

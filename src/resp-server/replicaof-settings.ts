@@ -1,5 +1,5 @@
-import { redisLabel } from '../resp/client/redis-address.js';
-import type { Settings } from './client.js';
+import { redisLabel } from '../resp/client/redis-address.ts';
+import type { Settings } from './client.ts';
 
 /** The settings for the next `REPLICAOF`. The RESP server and the in-process clients each have their own. */
 export class ReplicaOfSettings {

@@ -1,12 +1,12 @@
 /** The sections of `INFO` with statistics, and `CONFIG RESETSTAT`. */
 
-import { eventLoopUsage } from '../base/timers.js';
-import { native } from '../native/addon.js';
-import type { CommandStatistics, KeyspaceCounters } from '../native/addon-activity.js';
-import { Topic } from '../native/addon-subscriber.js';
-import { inspectWhenUnlocked } from '../native/inspection.js';
-import { OK } from '../resp/codec/encode.js';
-import type { ServerContext } from './client.js';
+import { eventLoopUsage } from '../base/timers.ts';
+import { native } from '../native/addon.ts';
+import type { CommandStatistics, KeyspaceCounters } from '../native/addon-activity.ts';
+import { Topic } from '../native/addon-subscriber.ts';
+import { inspectWhenUnlocked } from '../native/inspection.ts';
+import { OK } from '../resp/codec/encode.ts';
+import type { ServerContext } from './client.ts';
 
 /** A line of `INFO`. */
 export type Field = readonly [string, string | number];

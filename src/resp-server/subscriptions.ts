@@ -1,6 +1,6 @@
-import type { Encoded } from '../native/addon.js';
-import type { Client, ServerContext } from './client.js';
-import { Inbox } from './inbox.js';
+import type { Encoded } from '../native/addon.ts';
+import type { Client, ServerContext } from './client.ts';
+import { Inbox } from './inbox.ts';
 
 /** The kinds of subscriptions: `SUBSCRIBE`, `PSUBSCRIBE` and `SSUBSCRIBE`. */
 export type Kind = 'channel' | 'pattern' | 'shardChannel';

@@ -2,7 +2,7 @@
  * Work on the clients of both threads. The RESP server thread owns the socket clients, and the
  * application's thread has the in-process clients.
  */
-import type { ServerContext } from './client.js';
+import type { ServerContext } from './client.ts';
 
 const TASKS = new Map<string, (server: ServerContext, ...args: never[]) => unknown>();
 

@@ -4,19 +4,19 @@
  * would otherwise cache a value that is no longer tracked. It precedes the others, which may already reflect the change.
  */
 
-import { logBug } from '../base/bugs.js';
-import { keyId } from '../commands/arguments.js';
-import { factOf } from '../commands/facts.js';
-import { RUNS_SCRIPT } from '../commands/script-caller.js';
-import { type Encoded, native } from '../native/addon.js';
-import { Topic } from '../native/addon-subscriber.js';
-import * as encode from '../resp/codec/encode.js';
-import { decodeMessages } from '../resp/codec/reply.js';
-import type { Client, Overtakes, ServerContext } from './client.js';
-import { type Dispatched, nameOf } from './command.js';
-import { Inbox } from './inbox.js';
-import { descriptionOf, keysOf } from './reference/requests.js';
-import { onEveryThread } from './threads.js';
+import { logBug } from '../base/bugs.ts';
+import { keyId } from '../commands/arguments.ts';
+import { factOf } from '../commands/facts.ts';
+import { RUNS_SCRIPT } from '../commands/script-caller.ts';
+import { type Encoded, native } from '../native/addon.ts';
+import { Topic } from '../native/addon-subscriber.ts';
+import * as encode from '../resp/codec/encode.ts';
+import { decodeMessages } from '../resp/codec/reply.ts';
+import type { Client, Overtakes, ServerContext } from './client.ts';
+import { type Dispatched, nameOf } from './command.ts';
+import { Inbox } from './inbox.ts';
+import { descriptionOf, keysOf } from './reference/requests.ts';
+import { onEveryThread } from './threads.ts';
 
 /** The options of `CLIENT TRACKING ON`. */
 export interface TrackingOptions {

@@ -1,7 +1,7 @@
 /** Combines the statuses of all peers into that of the cluster, for `holdfast status` and the console. */
-import type { Role } from '../raft/types.js';
-import { type PlacementStatus, withStoredTable } from './partial.js';
-import type { BackupStatus, PeerStatus, StoreStatus, VersionStatus } from './status.js';
+import type { Role } from '../raft/types.ts';
+import { type PlacementStatus, withStoredTable } from './partial.ts';
+import type { BackupStatus, PeerStatus, StoreStatus, VersionStatus } from './status.ts';
 
 /** A process of the cluster. `isConnected` and `error` say whether the caller can reach it. */
 export interface AskedPeer extends PeerStatus {

@@ -1,6 +1,6 @@
 /** Why a process cannot write its log, and what that means for its users (rule C20). */
-import type { Shortage } from '../base/shortage.js';
-import type { PeerStatus } from './status.js';
+import type { Shortage } from '../base/shortage.ts';
+import type { PeerStatus } from './status.ts';
 
 /**
  * What the log writes of a process are waiting for. A `slow` disk is common under load, so it is not a problem yet, and

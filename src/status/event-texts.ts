@@ -1,8 +1,8 @@
 /** The events of a store as sentences, for the logger and the console. */
 
-import type { StoreEvents } from './events.js';
-import { moveText } from './partial.js';
-import type { PeerStatus } from './status.js';
+import type { StoreEvents } from './events.ts';
+import { moveText } from './partial.ts';
+import type { PeerStatus } from './status.ts';
 
 const namesOf = (peers: readonly PeerStatus[]): string => peers.map(({ name }) => name).join(', ') || 'none';
 

@@ -1,9 +1,9 @@
 /** The events of a store. */
 
-import type { HoldfastError } from '../base/errors.js';
-import type { Shortage } from '../base/shortage.js';
-import type { Role } from '../raft/types.js';
-import type { CertificateStatus, PeerStatus } from './status.js';
+import type { HoldfastError } from '../base/errors.ts';
+import type { Shortage } from '../base/shortage.ts';
+import type { Role } from '../raft/types.ts';
+import type { CertificateStatus, PeerStatus } from './status.ts';
 
 /**
  * Logs store events, with pino's signature. `fields` holds `store`, `event` and the event details, and `message` describes

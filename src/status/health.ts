@@ -1,9 +1,9 @@
 /** The state of a store for liveness and readiness probes, and the HTTP routes that report it. */
 
-import { logBug } from '../base/bugs.js';
-import { codeOf, messageOf } from '../base/kinds.js';
-import { object, trueOrFalse, unknownNames } from '../base/option-checks.js';
-import { stepText, type Work, withAmount } from './progress.js';
+import { logBug } from '../base/bugs.ts';
+import { codeOf, messageOf } from '../base/kinds.ts';
+import { object, trueOrFalse, unknownNames } from '../base/option-checks.ts';
+import { stepText, type Work, withAmount } from './progress.ts';
 
 /**
  * The store's health. Only `'ready'` passes the readiness probe, and only `'faulted'` can fail the liveness probe.

@@ -1,5 +1,5 @@
 /** Advice for operators on Kubernetes. They cannot start a process or edit the list of peers: they only have `kubectl`. */
-import { isKubernetes } from '../platform/system.js';
+import { isKubernetes } from '../platform/system.ts';
 
 /**
  * Appends what to do about a dead node to `advice`. The pods of such a node stay `Terminating` until the Node is deleted.

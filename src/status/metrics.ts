@@ -1,8 +1,8 @@
 /** The metrics that extend the status, and those that the diagnosis reads. `StoreMetrics` contains them. */
-import type { Histogram } from '../base/histogram.js';
-import type { MaxMemoryPolicy } from '../native/addon.js';
-import type { ReadCounts } from '../native/addon-read-lease.js';
-import type { ShardStatus, StoreStatus } from './status.js';
+import type { Histogram } from '../base/histogram.ts';
+import type { MaxMemoryPolicy } from '../native/addon.ts';
+import type { ReadCounts } from '../native/addon-read-lease.ts';
+import type { ShardStatus, StoreStatus } from './status.ts';
 
 /** Metrics for the data in this process's memory. With `copies`, they cover only the shards it hosts. */
 export interface KeyspaceMetrics {

@@ -3,15 +3,15 @@
  * of the event `waiting`, of the error of `open()`, and of the problem `NotOpen` in `problems.ts`.
  */
 
-import { ROTATION_STEPS } from '../base/error-tags.js';
-import type { HoldfastError } from '../base/errors.js';
-import { majority } from '../raft/quorum.js';
-import type { MemberId } from '../raft/types.js';
-import { withDeadNodeAdvice, withNewPodAdvice } from './kubernetes.js';
-import { type AwaitedShard, diagnoseAwaitedShards, RECOVER_A_SHARD } from './partial.js';
-import { capitalized, lacksMajority, missingMembers, namesOf } from './peers.js';
-import { STEPS, type Work, withAmount, workText } from './progress.js';
-import type { PeerStatus } from './status.js';
+import { ROTATION_STEPS } from '../base/error-tags.ts';
+import type { HoldfastError } from '../base/errors.ts';
+import { majority } from '../raft/quorum.ts';
+import type { MemberId } from '../raft/types.ts';
+import { withDeadNodeAdvice, withNewPodAdvice } from './kubernetes.ts';
+import { type AwaitedShard, diagnoseAwaitedShards, RECOVER_A_SHARD } from './partial.ts';
+import { capitalized, lacksMajority, missingMembers, namesOf } from './peers.ts';
+import { STEPS, type Work, withAmount, workText } from './progress.ts';
+import type { PeerStatus } from './status.ts';
 
 /** What is wrong, and what to do next. Both begin in lower case, and have no period at their end. */
 export type Diagnosis = readonly [reason: string, step: string];

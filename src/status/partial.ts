@@ -1,9 +1,9 @@
 /** The part of the status that exists only with the `copies` option, and the diagnoses of partial replication. */
-import type { ClusterShard } from './cluster.js';
-import type { Diagnosis } from './opening.js';
-import { criticalZoneOf, missingMembers, namesOf, onePerName } from './peers.js';
-import type { Facts, Finding } from './problems.js';
-import type { PeerStatus, StoreStatus } from './status.js';
+import type { ClusterShard } from './cluster.ts';
+import type { Diagnosis } from './opening.ts';
+import { criticalZoneOf, missingMembers, namesOf, onePerName } from './peers.ts';
+import type { Facts, Finding } from './problems.ts';
+import type { PeerStatus, StoreStatus } from './status.ts';
 
 const MB = 1_000_000;
 /** The advice for a shard of a cluster with partial replication that has lost most of its copies. */

@@ -1,6 +1,6 @@
 /** Questions about the list of peers in a status. */
-import { majority } from '../raft/quorum.js';
-import type { PeerStatus } from './status.js';
+import { majority } from '../raft/quorum.ts';
+import type { PeerStatus } from './status.ts';
 
 /** Whether the process that has reported `peers` reaches too few voters for a majority. False before a cluster has voters. */
 export function lacksMajority(peers: readonly Pick<PeerStatus, 'hasVote' | 'isConnected'>[]): boolean {

@@ -4,15 +4,15 @@
  * severities and thresholds, which `test/status/alerts.test.ts` checks.
  */
 
-import { ROTATION_STEPS } from '../base/error-tags.js';
-import { bestInformed, type ClusterStatus, isConnectedTo, statusesOf } from './cluster.js';
-import { DISK_WAIT_TEXTS } from './disk-stall.js';
-import { withDeadNodeAdvice, withReschedulingAdvice } from './kubernetes.js';
-import type { ClusterMetrics, KeyspaceMetrics } from './metrics.js';
-import { diagnoseLostMajority } from './opening.js';
-import { shardsInOneZone, shardsWithFewCopies, shardsWithoutLeader } from './partial.js';
-import { capitalized, criticalZoneOf, lacksMajority, missingMembers, namesOf } from './peers.js';
-import type { CertificateStatus, PeerStatus, StoreStatus } from './status.js';
+import { ROTATION_STEPS } from '../base/error-tags.ts';
+import { bestInformed, type ClusterStatus, isConnectedTo, statusesOf } from './cluster.ts';
+import { DISK_WAIT_TEXTS } from './disk-stall.ts';
+import { withDeadNodeAdvice, withReschedulingAdvice } from './kubernetes.ts';
+import type { ClusterMetrics, KeyspaceMetrics } from './metrics.ts';
+import { diagnoseLostMajority } from './opening.ts';
+import { shardsInOneZone, shardsWithFewCopies, shardsWithoutLeader } from './partial.ts';
+import { capitalized, criticalZoneOf, lacksMajority, missingMembers, namesOf } from './peers.ts';
+import type { CertificateStatus, PeerStatus, StoreStatus } from './status.ts';
 
 /** The figures behind the `MemoryHigh` problem. */
 export type MemoryUsage = Pick<

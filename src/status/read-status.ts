@@ -1,8 +1,8 @@
 /** Checks a status that has arrived over the network. */
 
-import { HoldfastError } from '../base/errors.js';
-import { listOf, number, objectOf, optional, string } from '../base/json-shape.js';
-import type { StoreStatus } from './status.js';
+import { HoldfastError } from '../base/errors.ts';
+import { listOf, number, objectOf, optional, string } from '../base/json-shape.ts';
+import type { StoreStatus } from './status.ts';
 
 /** An object with at least these fields. Unlike `objectOf`, it is not tied to a type. */
 const partial = (fields: Readonly<Record<string, (value: unknown) => string | undefined>>) =>

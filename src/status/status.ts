@@ -3,9 +3,9 @@
  * the console. A store with a log fills it in with `storeStatusOf` (`src/cluster/store-status.ts`) and `shardStatusOf`
  * (`src/cluster/worker/shard-status.ts`), and one without a log in `src/engine/memory-engine.ts`.
  */
-import type { Shortage } from '../base/shortage.js';
-import type { Role } from '../raft/types.js';
-import type { PlacementStatus, ShardPlacement } from './partial.js';
+import type { Shortage } from '../base/shortage.ts';
+import type { Role } from '../raft/types.ts';
+import type { PlacementStatus, ShardPlacement } from './partial.ts';
 
 /** The state of a store on one peer. */
 export interface StoreStatus {

@@ -1,29 +1,29 @@
 /** A keyspace that belongs to this process, without a log. */
 
-import { HoldfastError } from '../base/errors.js';
-import { printAsSummary } from '../commands/api/summary.js';
-import { SyncCommands } from '../commands/api/sync.js';
-import type { OneOrMore } from '../commands/arguments.js';
-import { BlockedClients } from '../commands/blocking/blocked-clients.js';
-import type { ChangeFeed, Feed, Message } from '../commands/feeds/feed.js';
-import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from '../commands/feeds/feeds.js';
-import { localSources } from '../commands/feeds/local-sources.js';
-import { checkNames, checkPath } from '../commands/options.js';
-import type { Flag } from '../commands/variants.js';
-import { checkLoadArguments, type LoadOptions, type LoadResult, mergeFile } from '../engine/load.js';
-import { type Bytes, type NativeStatistics, native } from '../native/addon.js';
-import type { CollectionLimits } from '../native/collection-limits.js';
-import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
+import { HoldfastError } from '../base/errors.ts';
+import { printAsSummary } from '../commands/api/summary.ts';
+import { SyncCommands } from '../commands/api/sync.ts';
+import type { OneOrMore } from '../commands/arguments.ts';
+import { BlockedClients } from '../commands/blocking/blocked-clients.ts';
+import type { ChangeFeed, Feed, Message } from '../commands/feeds/feed.ts';
+import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from '../commands/feeds/feeds.ts';
+import { localSources } from '../commands/feeds/local-sources.ts';
+import { checkNames, checkPath } from '../commands/options.ts';
+import type { Flag } from '../commands/variants.ts';
+import { checkLoadArguments, type LoadOptions, type LoadResult, mergeFile } from '../engine/load.ts';
+import { type Bytes, type NativeStatistics, native } from '../native/addon.ts';
+import type { CollectionLimits } from '../native/collection-limits.ts';
+import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.ts';
 import {
   type ClockOptions,
   type MemoryOptions,
   memoryLimitOf,
   type NotificationOptions,
-} from '../options/keyspace.js';
-import { warnOfMissingValues } from '../options/missing-values.js';
-import { checkValues, namesFor } from '../options/rows.js';
-import { OPTIONS } from '../options/table.js';
-import { Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
+} from '../options/keyspace.ts';
+import { warnOfMissingValues } from '../options/missing-values.ts';
+import { checkValues, namesFor } from '../options/rows.ts';
+import { OPTIONS } from '../options/table.ts';
+import { Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.ts';
 
 /** Options for a {@link Keyspace}. Unknown options throw. */
 export interface KeyspaceOptions extends MemoryOptions, NotificationOptions, ClockOptions {

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
-import { attempt, isBug, logBug } from '../../src/base/bugs.js';
-import { HoldfastError, internalError, ioError } from '../../src/base/errors.js';
-import { invariant } from '../../src/raft/invariant.js';
+import { attempt, isBug, logBug } from '../../src/base/bugs.ts';
+import { HoldfastError, internalError, ioError } from '../../src/base/errors.ts';
+import { invariant } from '../../src/raft/invariant.ts';
 
 function thrownBy(work: () => unknown): unknown {
   try {

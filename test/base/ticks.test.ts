@@ -1,7 +1,7 @@
 import { createHook } from 'node:async_hooks';
 import { expect, test, vi } from 'vitest';
-import { atNextTick, everyTick, runTicksEarly } from '../../src/base/ticks.js';
-import { performance } from '../../src/base/timers.js';
+import { atNextTick, everyTick, runTicksEarly } from '../../src/base/ticks.ts';
+import { performance } from '../../src/base/timers.ts';
 
 const countRefs = () => process.getActiveResourcesInfo().filter((type) => type === 'Timeout').length;
 const nextTick = (everyMs: number) => new Promise<void>((resolve) => atNextTick(everyMs, resolve));

@@ -2,7 +2,7 @@
 import { EventEmitter, getEventListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { deferred, firstEvent, Waiters, within } from '../../src/base/wait.js';
+import { deferred, firstEvent, Waiters, within } from '../../src/base/wait.ts';
 
 const timers = () => process.getActiveResourcesInfo().filter((name) => name === 'Timeout').length;
 

@@ -1,11 +1,11 @@
 /** Both checkers reject what the callers of the simulator see when a rule of the protocol is broken on purpose. */
 import { afterEach, beforeAll, expect, test, vi } from 'vitest';
-import type { Break } from '../sim/breaks.js';
-import { ListHistory } from '../sim/checkers/lists.js';
-import { runSchedule } from '../sim/schedule.js';
-import { World } from '../sim/world.js';
-import { History } from './history.js';
-import { buildPorcupine, judge } from './judge.js';
+import type { Break } from '../sim/breaks.ts';
+import { ListHistory } from '../sim/checkers/lists.ts';
+import { runSchedule } from '../sim/schedule.ts';
+import { World } from '../sim/world.ts';
+import { History } from './history.ts';
+import { buildPorcupine, judge } from './judge.ts';
 
 /** Defects that callers notice within a few schedules. Most others need a rare coincidence to change a reply. */
 const VISIBLE: readonly Break[] = [

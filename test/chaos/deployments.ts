@@ -2,9 +2,9 @@
  * Deploys the members of a cluster again and again, as a platform does that only waits for `open()` and `close()`. Clients in
  * all processes go on meanwhile. No call may fail, and the history must be linearizable.
  */
-import { freeAddress, freePeers } from '../support/cluster.js';
-import { type Application, Platform, type PlatformResult } from './platform.js';
-import { NAMES } from './system.js';
+import { freeAddress, freePeers } from '../support/cluster.ts';
+import { type Application, Platform, type PlatformResult } from './platform.ts';
+import { NAMES } from './system.ts';
 
 /** How the processes are replaced. */
 export interface DeploymentKind {

@@ -1,9 +1,9 @@
 /** What happens to the machines of a run. Each fault ends by itself. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { TIMERS } from '../../src/raft/limits.js';
-import type { SeededRandom } from '../support/random.js';
-import type { Machines } from './machines.js';
-import type { System } from './system.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import type { SeededRandom } from '../support/random.ts';
+import type { Machines } from './machines.ts';
+import type { System } from './system.ts';
 
 /** The system of a run, with its surroundings. */
 export interface Target {

@@ -1,8 +1,8 @@
 /** Both checkers, on small histories that are right and that are not. */
 import { beforeAll, describe, expect, test } from 'vitest';
-import { forgetPermittedLosses } from './discovery/losses.js';
-import { AT_OPEN, type Call, History } from './history.js';
-import { buildPorcupine, judge } from './judge.js';
+import { forgetPermittedLosses } from './discovery/losses.ts';
+import { AT_OPEN, type Call, History } from './history.ts';
+import { buildPorcupine, judge } from './judge.ts';
 
 const COMMON = { way: 'call', peer: 'a', key: 'k', outcome: 'ok' } as const;
 

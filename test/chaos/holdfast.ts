@@ -1,12 +1,12 @@
 /** The peers or workers of holdfast as the system under test. The callers run in their processes. */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ReadCounts } from '../../src/native/addon-read-lease.js';
-import { freePort } from '../support/ports.js';
-import { type PeerProcess, ProcessCluster } from '../support/processes.js';
-import type { Machines } from './machines.js';
-import { COPIES, OWN_OPTIONS, Placement } from './placement.js';
-import { type ClientOptions, SECRET, type System } from './system.js';
+import type { ReadCounts } from '../../src/native/addon-read-lease.ts';
+import { freePort } from '../support/ports.ts';
+import { type PeerProcess, ProcessCluster } from '../support/processes.ts';
+import type { Machines } from './machines.ts';
+import { COPIES, OWN_OPTIONS, Placement } from './placement.ts';
+import { type ClientOptions, SECRET, type System } from './system.ts';
 
 /** Keys in different shards, if there are several. */
 const HEALED = ['{a}healed', '{b}healed', '{c}healed', '{d}healed'];

@@ -3,8 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
-import { buildWithCargo } from '../support/cargo.js';
-import { type History, isOk, isServed, type KeyHistory } from './history.js';
+import { buildWithCargo } from '../support/cargo.ts';
+import { type History, isOk, isServed, type KeyHistory } from './history.ts';
 
 /** The history of a key normally takes milliseconds. */
 const KEY_LIMIT_MS = 30_000;

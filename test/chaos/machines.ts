@@ -8,8 +8,8 @@ import { closeSync, mkdirSync, openSync, writeFileSync, writeSync } from 'node:f
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { has } from '../support/capabilities.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { has } from '../support/capabilities.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
 
 const UNSHARE = ['--user', '--map-root-user', '--net', '--mount'];
 const PORT = 7000;

@@ -5,17 +5,17 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { formatNumber } from '../../bench/report/format.js';
-import { has } from '../support/capabilities.js';
-import { REDIS_MISSING, redisVersion } from '../support/redis.js';
-import { DEPLOYMENT_KINDS, runDeployments } from './deployments.js';
-import { runDisasters } from './disasters/run.js';
-import { DISCOVERY_PARTS, type DiscoveryPart, runDiscovery } from './discovery/parts.js';
-import { buildPorcupine, worstOf } from './judge.js';
-import { Machines } from './machines.js';
-import { REJECTED_FILE, renderPage } from './page.js';
-import { countsOf, showProgress } from './progress.js';
-import { Round, type RoundOptions, TARGETS } from './run.js';
+import { formatNumber } from '../../bench/report/format.ts';
+import { has } from '../support/capabilities.ts';
+import { REDIS_MISSING, redisVersion } from '../support/redis.ts';
+import { DEPLOYMENT_KINDS, runDeployments } from './deployments.ts';
+import { runDisasters } from './disasters/run.ts';
+import { DISCOVERY_PARTS, type DiscoveryPart, runDiscovery } from './discovery/parts.ts';
+import { buildPorcupine, worstOf } from './judge.ts';
+import { Machines } from './machines.ts';
+import { REJECTED_FILE, renderPage } from './page.ts';
+import { countsOf, showProgress } from './progress.ts';
+import { Round, type RoundOptions, TARGETS } from './run.ts';
 import {
   addToTotals,
   commandOf,
@@ -24,7 +24,7 @@ import {
   type Summary,
   summarize,
   type WayTotals,
-} from './summary.js';
+} from './summary.ts';
 
 const ROUND_SECONDS = 60;
 /** Unless an option selects the kind of all rounds, the last of this many has workers instead of peers. */

@@ -1,7 +1,7 @@
 /** The report of a run: one HTML page with the verdict, the faults and the latencies. */
 import { arch, availableParallelism, release, type } from 'node:os';
 import * as Plot from '@observablehq/plot';
-import { formatNumber } from '../../bench/report/format.js';
+import { formatNumber } from '../../bench/report/format.ts';
 import {
   type Content,
   callout,
@@ -11,11 +11,11 @@ import {
   page,
   type Section,
   table,
-} from '../../bench/report/page.js';
-import { type Drawing, FAULT_COLOUR, grid, heading, inline, plot } from '../../bench/report/plot.js';
-import type { Verdict } from './judge.js';
-import type { RoundOptions } from './run.js';
-import { commandOf, digestOf, findingsOf, SLICE_MS, type Summary, type WayTotals } from './summary.js';
+} from '../../bench/report/page.ts';
+import { type Drawing, FAULT_COLOUR, grid, heading, inline, plot } from '../../bench/report/plot.ts';
+import type { Verdict } from './judge.ts';
+import type { RoundOptions } from './run.ts';
+import { commandOf, digestOf, findingsOf, SLICE_MS, type Summary, type WayTotals } from './summary.ts';
 
 /** The file beside the page with the calls of the keys that did not pass. */
 export const REJECTED_FILE = 'rejected.jsonl';

@@ -1,9 +1,9 @@
 /** Changes the members of a cluster with partial replication, counts the moves, and compares the copies of each shard. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreStatus } from 'holdfast';
-import type { ProcessCluster } from '../support/processes.js';
-import type { SeededRandom } from '../support/random.js';
-import { nowMs } from './history.js';
+import type { ProcessCluster } from '../support/processes.ts';
+import type { SeededRandom } from '../support/random.ts';
+import { nowMs } from './history.ts';
 
 /** The copies of each shard. The cluster never has fewer members, so each shard can always lose one copy (M4). */
 export const COPIES = 3;

@@ -1,12 +1,12 @@
 /** Starts and ends processes as a platform does that only waits for `open()` and `close()`, and judges their calls. */
 import { join } from 'node:path';
 import type { OpenOptions } from 'holdfast';
-import { temporaryDirectory } from '../support/cluster.js';
-import { PeerProcess } from '../support/processes.js';
-import { AT_OPEN, type Call, describeCall, History, isOk, nowMs } from './history.js';
-import { readKeys } from './holdfast.js';
-import { judge } from './judge.js';
-import { type ClientOptions, PERIOD_MS } from './system.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { PeerProcess } from '../support/processes.ts';
+import { AT_OPEN, type Call, describeCall, History, isOk, nowMs } from './history.ts';
+import { readKeys } from './holdfast.ts';
+import { judge } from './judge.ts';
+import { type ClientOptions, PERIOD_MS } from './system.ts';
 
 /** Result of a run. */
 export interface PlatformResult {

@@ -1,8 +1,8 @@
 /** Shows the progress of a round: redrawn in place on a terminal, and otherwise as a line every few seconds. */
 import logUpdate from 'log-update';
-import { formatNumber } from '../../bench/report/format.js';
-import { nowMs } from './history.js';
-import type { Round } from './run.js';
+import { formatNumber } from '../../bench/report/format.ts';
+import { nowMs } from './history.ts';
+import type { Round } from './run.ts';
 
 const REDRAW_MS = 200;
 const LINE_MS = 5_000;

@@ -1,16 +1,16 @@
 /** One round: a system suffers random faults while callers record what they see, and then both checkers judge it. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SeededRandom } from '../support/random.js';
-import { type Fault, pickFault, type Target } from './faults.js';
-import { type Call, History, isServed, nowMs } from './history.js';
-import { Holdfast } from './holdfast.js';
-import { type Judgement, judge, worstOf } from './judge.js';
-import { Machines } from './machines.js';
-import { type Placement, pickChanges } from './placement.js';
-import { Sentinel } from './sentinel.js';
-import { starve } from './starvation.js';
-import { NAMES, PARTIAL_MODE_NAMES, PERIOD_MS, type System, WORKER_NAMES } from './system.js';
+import { SeededRandom } from '../support/random.ts';
+import { type Fault, pickFault, type Target } from './faults.ts';
+import { type Call, History, isServed, nowMs } from './history.ts';
+import { Holdfast } from './holdfast.ts';
+import { type Judgement, judge, worstOf } from './judge.ts';
+import { Machines } from './machines.ts';
+import { type Placement, pickChanges } from './placement.ts';
+import { Sentinel } from './sentinel.ts';
+import { starve } from './starvation.ts';
+import { NAMES, PARTIAL_MODE_NAMES, PERIOD_MS, type System, WORKER_NAMES } from './system.ts';
 
 export const TARGETS = ['holdfast', 'sentinel'] as const;
 

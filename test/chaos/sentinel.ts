@@ -1,11 +1,11 @@
 /** Redis with Sentinel as the system under test. Each machine runs a server, a sentinel, and a process with callers. */
-import { PeerProcess } from '../support/processes.js';
-import { redisVersion } from '../support/redis.js';
-import { ServerHosts } from '../support/rivals/hosts.js';
-import type { RedisServer } from '../support/rivals/redis-server.js';
-import { GROUP, startSentinelGroup } from '../support/rivals/sentinel.js';
-import type { Machines } from './machines.js';
-import { type ClientOptions, NAMES, type System } from './system.js';
+import { PeerProcess } from '../support/processes.ts';
+import { redisVersion } from '../support/redis.ts';
+import { ServerHosts } from '../support/rivals/hosts.ts';
+import type { RedisServer } from '../support/rivals/redis-server.ts';
+import { GROUP, startSentinelGroup } from '../support/rivals/sentinel.ts';
+import type { Machines } from './machines.ts';
+import { type ClientOptions, NAMES, type System } from './system.ts';
 
 const SERVER_PORT = 6379;
 const SENTINEL_PORT = 26379;

@@ -1,9 +1,9 @@
 /** What the page shows of a round. A history has hundreds of thousands of calls, so a long run keeps only this. */
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
-import { formatNumber } from '../../bench/report/format.js';
-import { AT_OPEN, type Call, isOk, nowMs } from './history.js';
-import type { Judgement } from './judge.js';
-import type { Round } from './run.js';
+import { formatNumber } from '../../bench/report/format.ts';
+import { AT_OPEN, type Call, isOk, nowMs } from './history.ts';
+import type { Judgement } from './judge.ts';
+import type { Round } from './run.ts';
 
 /** The calls that began in this time form one point of a plot. */
 export const SLICE_MS = 250;

@@ -1,6 +1,6 @@
 /** What the faults and a run need from the system under test. */
-import type { PeerProcess } from '../support/processes.js';
-import type { Placement } from './placement.js';
+import type { PeerProcess } from '../support/processes.ts';
+import type { Placement } from './placement.ts';
 
 /** The three machines. Each one runs a part of the system, and callers. */
 export const NAMES = ['a', 'b', 'c'];

@@ -7,10 +7,10 @@ import { Redis } from 'ioredis';
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { Archive } from '../../dist/cluster/archive/archive.js';
 import { openStorage } from '../../dist/cluster/archive/storage/index.js';
-import { run, startInTest } from '../cli/run-cli.js';
-import { archived, PATIENT, TestArchive } from '../cluster/archive/support.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { redisVersion, startRedis } from '../support/redis.js';
+import { run, startInTest } from '../cli/run-cli.ts';
+import { archived, PATIENT, TestArchive } from '../cluster/archive/support.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { redisVersion, startRedis } from '../support/redis.ts';
 
 // Each test starts several processes and stores, one after another.
 vi.setConfig({ testTimeout: 120_000 });

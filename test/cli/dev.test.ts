@@ -14,10 +14,10 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { Client } from '../console/support.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { freePort } from '../support/ports.js';
-import { printed, startInTest } from './run-cli.js';
+import { Client } from '../console/support.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { freePort } from '../support/ports.ts';
+import { printed, startInTest } from './run-cli.ts';
 
 const FREE_PORTS = ['--resp-port', '0', '--console', '0'];
 const HAS_IPV6 = Object.values(networkInterfaces()).some((all) =>

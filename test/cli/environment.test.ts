@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { describeFailure } from '../../src/cli/common/failure.js';
-import { eventText, printingLog } from '../../src/cli/serve/event-log.js';
-import { Notifier } from '../../src/cli/serve/notifier.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { start } from './run-cli.js';
+import { describeFailure } from '../../src/cli/common/failure.ts';
+import { eventText, printingLog } from '../../src/cli/serve/event-log.ts';
+import { Notifier } from '../../src/cli/serve/notifier.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { start } from './run-cli.ts';
 
 test('variables that Kubernetes sets for a Service are ignored', { timeout: 60_000 }, async () => {
   const link = 'tcp://10.0.0.7:80';

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { ROOT } from '../support/markdown.js';
-import { freePort } from '../support/ports.js';
-import { run } from './run-cli.js';
+import { ROOT } from '../support/markdown.ts';
+import { freePort } from '../support/ports.ts';
+import { run } from './run-cli.ts';
 
 const PATIENT = { timeout: 30_000, interval: 10 };
 const node = (program: string): string[] => [process.execPath, '--input-type=module', '-e', program];

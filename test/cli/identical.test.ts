@@ -1,8 +1,8 @@
 /** The command line beside processes that share a directory, or have no names. */
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
-import { freeAddress, temporaryDirectory } from '../support/cluster.js';
-import { printed, run, startInTest } from './run-cli.js';
+import { freeAddress, temporaryDirectory } from '../support/cluster.ts';
+import { printed, run, startInTest } from './run-cli.ts';
 
 const SLOW = { timeout: 60_000 };
 

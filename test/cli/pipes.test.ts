@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { file, smallFile, stringKey } from '../rdb/build.js';
-import { has } from '../support/capabilities.js';
+import { file, smallFile, stringKey } from '../rdb/build.ts';
+import { has } from '../support/capabilities.ts';
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 const WITHIN_MS = 30_000;

@@ -15,13 +15,13 @@ import { join } from 'node:path';
 import { Keyspace, type OpenOptions, open } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { openAsVisitor } from '../../dist/store/open/open.js';
-import { SOON, Workers } from '../cluster/sharing/workers.js';
-import { has } from '../support/capabilities.js';
-import { freePeers, temporaryDirectory } from '../support/cluster.js';
-import { IS_LONG } from '../support/effort.js';
-import { SmallDisk } from '../support/small-disk.js';
-import { until } from '../support/until.js';
-import { runThrough, startInTest } from './run-cli.js';
+import { SOON, Workers } from '../cluster/sharing/workers.ts';
+import { has } from '../support/capabilities.ts';
+import { freePeers, temporaryDirectory } from '../support/cluster.ts';
+import { IS_LONG } from '../support/effort.ts';
+import { SmallDisk } from '../support/small-disk.ts';
+import { until } from '../support/until.ts';
+import { runThrough, startInTest } from './run-cli.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

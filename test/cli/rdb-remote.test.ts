@@ -5,10 +5,10 @@ import { type AddressInfo, createServer } from 'node:net';
 import { open } from 'holdfast';
 import { type RestoreReport, type SaveReport, writeRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { Temporary } from '../rdb/temporary.js';
-import { type Sample, writeSample } from '../rdb/tools/remote/files.js';
-import { freeAddress, TestCluster } from '../support/cluster.js';
-import { run, runLimited, start } from './run-cli.js';
+import { Temporary } from '../rdb/temporary.ts';
+import { type Sample, writeSample } from '../rdb/tools/remote/files.ts';
+import { freeAddress, TestCluster } from '../support/cluster.ts';
+import { run, runLimited, start } from './run-cli.ts';
 
 const WITHIN_MS = 60_000;
 const password = 'of the command line';

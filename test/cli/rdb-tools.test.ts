@@ -10,9 +10,9 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { lineOf } from '../../dist/cli/common/progress.js';
 import { writeRdb } from '../../dist/rdb/tools/index.js';
-import { file, smallFile, stringKey } from '../rdb/build.js';
-import { has } from '../support/capabilities.js';
-import { run, runUnprivileged, start } from './run-cli.js';
+import { file, smallFile, stringKey } from '../rdb/build.ts';
+import { has } from '../support/capabilities.ts';
+import { run, runUnprivileged, start } from './run-cli.ts';
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 

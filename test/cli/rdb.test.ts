@@ -11,9 +11,9 @@ import {
   DEMO_KEYS,
   demoData,
   saveDemoData,
-} from '../../examples/demo/data.js';
-import type { Report } from '../../src/rdb/tools/index.js';
-import { run } from './run-cli.js';
+} from '../../examples/demo/data.ts';
+import type { Report } from '../../src/rdb/tools/index.ts';
+import { run } from './run-cli.ts';
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 const KEYS = Object.values(DEMO_KEYS).reduce((total, count) => total + count, 0);

@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
-import { UNPRIVILEGED } from '../support/capabilities.js';
-import { type Ended, type Running, startProgram } from '../support/program.js';
+import { UNPRIVILEGED } from '../support/capabilities.ts';
+import { type Ended, type Running, startProgram } from '../support/program.ts';
 
-export { type Ended, printed, type Running } from '../support/program.js';
+export { type Ended, printed, type Running } from '../support/program.ts';
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 

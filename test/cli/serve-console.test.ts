@@ -2,9 +2,9 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Client } from '../console/support.js';
-import { freeAddress, temporaryDirectory } from '../support/cluster.js';
-import { printed, run, startInTest } from './run-cli.js';
+import { Client } from '../console/support.ts';
+import { freeAddress, temporaryDirectory } from '../support/cluster.ts';
+import { printed, run, startInTest } from './run-cli.ts';
 
 const TOKEN = 'a-token-that-the-operator-has-chosen';
 const WRITE = { db: 0, key: 'cart:1', action: 'setString', value: 'tea' } as const;

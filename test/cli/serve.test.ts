@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { StatusReport } from '../../src/cli/status.js';
-import { freeAddress, freePeers } from '../support/cluster.js';
-import { printed, type Running, run, start, startInTest } from './run-cli.js';
+import type { StatusReport } from '../../src/cli/status.ts';
+import { freeAddress, freePeers } from '../support/cluster.ts';
+import { printed, type Running, run, start, startInTest } from './run-cli.ts';
 
 const WITHIN_MS = 60_000;
 const SECRET = 'correct horse battery staple';

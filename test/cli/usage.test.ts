@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run } from './run-cli.js';
+import { run } from './run-cli.ts';
 
 const PEERS = 'a=127.0.0.1:7601,b=127.0.0.1:7602,c=127.0.0.1:7603';
 

@@ -1,15 +1,15 @@
 /** How requests get from the calling threads to the log, and how each thread gets its own replies. */
 import { expect, test } from 'vitest';
-import { decodeText } from '../../src/cluster/app/client.js';
-import type { Caller } from '../../src/cluster/callers.js';
-import { RequestWriter, requestsOf } from '../../src/cluster/entry-payload.js';
-import { PartialModeClient } from '../../src/cluster/partial/app/read-path.js';
-import { PartialModeCallers } from '../../src/cluster/partial/worker/partial-callers.js';
-import { CallerId, type ToShard } from '../../src/cluster/protocol.js';
-import { Attempt } from '../../src/commands/executor.js';
-import { decodeBatch, encodeOutcome, encodePayload } from '../support/payloads.js';
-import { SeededRandom } from '../support/random.js';
-import { TestPeer, TIMEOUT_MS, timeAt } from './test-peer.js';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import type { Caller } from '../../src/cluster/callers.ts';
+import { RequestWriter, requestsOf } from '../../src/cluster/entry-payload.ts';
+import { PartialModeClient } from '../../src/cluster/partial/app/read-path.ts';
+import { PartialModeCallers } from '../../src/cluster/partial/worker/partial-callers.ts';
+import { CallerId, type ToShard } from '../../src/cluster/protocol.ts';
+import { Attempt } from '../../src/commands/executor.ts';
+import { decodeBatch, encodeOutcome, encodePayload } from '../support/payloads.ts';
+import { SeededRandom } from '../support/random.ts';
+import { TestPeer, TIMEOUT_MS, timeAt } from './test-peer.ts';
 
 test.each([1, 2, 3])('each request receives its own outcome: seed %i', async (seed) => {
   const random = new SeededRandom(seed);

@@ -1,4 +1,4 @@
-import type { ConnectedPeer, Report } from '../../src/cluster/transport.js';
+import type { ConnectedPeer, Report } from '../../src/cluster/transport.ts';
 
 /** Returns a row for the table of connected processes, with only the fields that a test needs. */
 export function rowOf(

@@ -1,8 +1,8 @@
 /** `NODE_DEBUG=holdfast`. The reasons themselves are tested in `test/raft/testdata/reasons.txt`. */
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { DebugOutput } from '../../src/cluster/debug.js';
-import { freePeers } from '../support/cluster.js';
-import { kill, printed, startProgram } from '../support/program.js';
+import { DebugOutput } from '../../src/cluster/debug.ts';
+import { freePeers } from '../support/cluster.ts';
+import { kill, printed, startProgram } from '../support/program.ts';
 
 function newOutput() {
   const lines: string[] = [];

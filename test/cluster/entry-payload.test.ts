@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RequestWriter, timeOf } from '../../src/cluster/entry-payload.js';
-import { decodeOutcomes } from '../../src/cluster/partial/worker/non-host-frames.js';
-import { encodeBatch, encodePayload } from '../support/payloads.js';
+import { RequestWriter, timeOf } from '../../src/cluster/entry-payload.ts';
+import { decodeOutcomes } from '../../src/cluster/partial/worker/non-host-frames.ts';
+import { encodeBatch, encodePayload } from '../support/payloads.ts';
 
 const resp = (argv: (string | Buffer)[]): string =>
   `*${argv.length}\r\n${argv.map((w) => `$${Buffer.byteLength(w)}\r\n${w.toString()}\r\n`).join('')}`;

@@ -1,4 +1,4 @@
-import { type Clock, processClock } from '../../src/cluster/clock.js';
+import { type Clock, processClock } from '../../src/cluster/clock.ts';
 
 /** The clocks of a process, under the control of a test. Its timers are real. */
 export class TestClock implements Clock {

@@ -3,32 +3,32 @@
  * and peers.
  */
 import { expect, onTestFinished } from 'vitest';
-import { decodeText, type ShardClient } from '../../src/cluster/app/client.js';
-import { Mailbox } from '../../src/cluster/app/mailbox.js';
-import { bootstrapOf } from '../../src/cluster/members/bootstrap.js';
-import { withPlacement } from '../../src/cluster/partial/bootstrap.js';
-import { PartialModeMachine } from '../../src/cluster/partial/worker/partial-machine.js';
-import { CallerId, type FromWorker, type WorkerSetup } from '../../src/cluster/protocol.js';
-import { type Platform, processPlatform } from '../../src/cluster/shard/platform.js';
-import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
-import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
-import type { Network } from '../../src/cluster/transport.js';
-import { ShardSet } from '../../src/cluster/worker/shard-set.js';
-import { type Argument, native } from '../../src/native/addon.js';
-import { type Frame, FrameDecoder, FrameKind } from '../../src/net/codec/frame.js';
-import { decodeMessage } from '../../src/net/codec/message-codec.js';
-import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
-import { Field } from '../../src/raft/native-log.js';
-import type { MemberId } from '../../src/raft/types.js';
+import { decodeText, type ShardClient } from '../../src/cluster/app/client.ts';
+import { Mailbox } from '../../src/cluster/app/mailbox.ts';
+import { bootstrapOf } from '../../src/cluster/members/bootstrap.ts';
+import { withPlacement } from '../../src/cluster/partial/bootstrap.ts';
+import { PartialModeMachine } from '../../src/cluster/partial/worker/partial-machine.ts';
+import { CallerId, type FromWorker, type WorkerSetup } from '../../src/cluster/protocol.ts';
+import { type Platform, processPlatform } from '../../src/cluster/shard/platform.ts';
+import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.ts';
+import type { ShardDriver } from '../../src/cluster/shard/shard-driver.ts';
+import type { Network } from '../../src/cluster/transport.ts';
+import { ShardSet } from '../../src/cluster/worker/shard-set.ts';
+import { type Argument, native } from '../../src/native/addon.ts';
+import { type Frame, FrameDecoder, FrameKind } from '../../src/net/codec/frame.ts';
+import { decodeMessage } from '../../src/net/codec/message-codec.ts';
+import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.ts';
+import { Field } from '../../src/raft/native-log.ts';
+import type { MemberId } from '../../src/raft/types.ts';
 import {
   decodeFullMessage,
   encodeFullMessage,
   type FullAppend,
   type FullAppendReply,
   type FullMessage,
-} from '../support/log-messages.js';
-import { decodeProposal } from '../support/payloads.js';
-import { TestClock } from './test-clock.js';
+} from '../support/log-messages.ts';
+import { decodeProposal } from '../support/payloads.ts';
+import { TestClock } from './test-clock.ts';
 
 export const TIMEOUT_MS = 10_000;
 /** The peer under test is member 1. */

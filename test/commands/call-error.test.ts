@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { HoldfastError, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { TestCluster, temporaryDirectory } from '../support/cluster.ts';
 
 type Call = (store: Store) => Promise<unknown>;
 const CALLS: [name: string, command: string, call: Call][] = [

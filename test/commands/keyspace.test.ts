@@ -1,8 +1,8 @@
 /** The command suites on a `Keyspace`, the quickest backend. `stores.test.ts` runs them on stores. */
 import { Keyspace } from 'holdfast';
-import { describeBlocking } from './suite/blocking.js';
-import { describeCommands } from './suite/index.js';
-import { type Subject, surfaceOf } from './suite/subject.js';
+import { describeBlocking } from './suite/blocking.ts';
+import { describeCommands } from './suite/index.ts';
+import { type Subject, surfaceOf } from './suite/subject.ts';
 
 async function openKeyspace(): Promise<Subject> {
   const keyspace = new Keyspace();

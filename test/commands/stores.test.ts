@@ -2,10 +2,10 @@
 import { join } from 'node:path';
 import { type OpenOptions, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { describeBlocking } from './suite/blocking.js';
-import { describeCommands } from './suite/index.js';
-import { type Subject, surfaceOf } from './suite/subject.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { describeBlocking } from './suite/blocking.ts';
+import { describeCommands } from './suite/index.ts';
+import { type Subject, surfaceOf } from './suite/subject.ts';
 
 async function openStore(options: OpenOptions): Promise<Subject> {
   const store = await open(options);

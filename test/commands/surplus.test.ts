@@ -4,7 +4,7 @@ import { afterAll, expect, test } from 'vitest';
 import { AsyncCommands } from '../../dist/commands/api/async.js';
 import { ReadOnlyCommands, SyncCommands } from '../../dist/commands/api/sync.js';
 import { Transaction } from '../../dist/commands/api/transaction.js';
-import { misuse } from './suite/subject.js';
+import { misuse } from './suite/subject.ts';
 
 const keyspace = new Keyspace();
 const store = await open({});

@@ -10,7 +10,7 @@ import { RUNS_SCRIPT } from '../../dist/commands/script-caller.js';
 import { native } from '../../dist/native/addon.js';
 import { CATEGORIES, COMMAND_FLAGS, COMMAND_TIPS, KEY_FLAGS } from '../../dist/native/addon-commands.js';
 import { CATALOG } from '../../dist/resp-server/reference/catalog.js';
-import { ROOT } from '../support/markdown.js';
+import { ROOT } from '../support/markdown.ts';
 
 const facts = new Map(native.commandTable().map((fact) => [fact.name, fact]));
 

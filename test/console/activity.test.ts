@@ -4,7 +4,7 @@ import { createRedis } from 'holdfast/ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { isTraced } from '../../dist/commands/api/meter.js';
 import type { LiveCommand } from '../../dist/console/protocol.js';
-import { consoleOf, eventually, itemsUntil } from './support.js';
+import { consoleOf, eventually, itemsUntil } from './support.ts';
 
 const clientsOf = async (store: Store) => (await store.metrics()).clients;
 const lineOf = ({ argv }: LiveCommand) => argv.map(({ data }) => data).join(' ');

@@ -1,7 +1,7 @@
 /** The "Backup" figure of a store on one machine. */
 import { expect, test } from 'vitest';
-import { backupOf } from '../../src/console/page/cluster/backup-label.js';
-import type { ClusterView } from '../../src/console/protocol.js';
+import { backupOf } from '../../src/console/page/cluster/backup-label.ts';
+import type { ClusterView } from '../../src/console/protocol.ts';
 
 test.each([
   ['Pending', 'no upload confirmed yet', {}],

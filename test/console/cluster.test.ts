@@ -9,11 +9,11 @@ import { Watcher } from '../../dist/console/cluster/watcher.js';
 import { type ClusterView, STATE_EVERY_MS } from '../../dist/console/protocol.js';
 import { isConnectedTo } from '../../dist/status/cluster.js';
 import { PROBLEM_NAMES, pageOf } from '../../dist/status/problems.js';
-import { run } from '../cli/run-cli.js';
-import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
-import { freePort } from '../support/ports.js';
-import { ProcessCluster } from '../support/processes.js';
-import { consoleOf, eventually } from './support.js';
+import { run } from '../cli/run-cli.ts';
+import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.ts';
+import { freePort } from '../support/ports.ts';
+import { ProcessCluster } from '../support/processes.ts';
+import { consoleOf, eventually } from './support.ts';
 
 const titlesOf = ({ problems }: ClusterView) => problems.map(({ title }) => title);
 const peerOf = ({ peers }: ClusterView, name: string) => peers.find((peer) => peer.name === name);

@@ -9,9 +9,9 @@ import type {
   TreeRequest,
   ValueRequest,
 } from '../../dist/console/protocol.js';
-import { TestCluster } from '../support/cluster.js';
-import { startRedis } from '../support/redis.js';
-import { type Client, consoleOf, eventually } from './support.js';
+import { TestCluster } from '../support/cluster.ts';
+import { startRedis } from '../support/redis.ts';
+import { type Client, consoleOf, eventually } from './support.ts';
 
 const range = (count: number) => Array.from({ length: count }, (_, at) => at);
 const numbered = (prefix: string, count: number) =>

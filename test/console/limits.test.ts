@@ -7,7 +7,7 @@ import { open } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
 import { Router, type RouterOptions, TIMES } from '../../dist/console/http/router.js';
 import { TOKEN_HEADER } from '../../dist/console/protocol.js';
-import { Client, eventually, itemsUntil } from './support.js';
+import { Client, eventually, itemsUntil } from './support.ts';
 
 const GET = 'GET /icon.svg HTTP/1.1\r\nHost: localhost\r\n';
 

@@ -1,8 +1,8 @@
 /** The console's keys screen and command line, in a process that does not host the shards. */
 import type { Store } from 'holdfast';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { consoleOf } from '../console/support.js';
-import { openNonHost, openPartialMode, tagOf } from '../support/partial.js';
+import { consoleOf } from '../console/support.ts';
+import { openNonHost, openPartialMode, tagOf } from '../support/partial.ts';
 
 const [HELD, LACKED] = [tagOf(0, 2), tagOf(1, 2)];
 const user = { username: 'clerk', password: 'the-password' };

@@ -8,10 +8,10 @@ import type { ClusterView } from '../../dist/console/protocol.js';
 import { isConnectedTo } from '../../dist/status/cluster.js';
 import { problemsOf } from '../../dist/status/problems.js';
 import { processFactsOf } from '../../dist/store/monitoring/diagnosis.js';
-import { archived, TestArchive } from '../cluster/archive/support.js';
-import { DAY_MS } from '../support/certificates.js';
-import { TestCluster } from '../support/cluster.js';
-import { eventually } from './support.js';
+import { archived, TestArchive } from '../cluster/archive/support.ts';
+import { DAY_MS } from '../support/certificates.ts';
+import { TestCluster } from '../support/cluster.ts';
+import { eventually } from './support.ts';
 
 interface Change {
   readonly view?: Partial<ClusterView>;

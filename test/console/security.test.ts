@@ -12,8 +12,8 @@ import { Api } from '../../dist/console/api/api.js';
 import { EDIT_ACTIONS } from '../../dist/console/keys/edits.js';
 import { REQUEST_BYTES_MAX, TOKEN_HEADER } from '../../dist/console/protocol.js';
 import { CATALOG } from '../../dist/resp-server/reference/catalog.js';
-import { repliesOf } from '../resp-server/raw-client.js';
-import { Client, consoleOf, eventually, itemsUntil } from './support.js';
+import { repliesOf } from '../resp-server/raw-client.ts';
+import { Client, consoleOf, eventually, itemsUntil } from './support.ts';
 
 const api = new Api(new Health(), {});
 const ROUTES = Object.keys({ ...api.calls, ...api.streams });

@@ -1,6 +1,6 @@
 /** Replies of Redis and of a keyspace, brought to one form; and where the two differ on purpose. */
 import type { ReplyValue } from 'holdfast';
-import type { ServerKind } from '../support/redis.js';
+import type { ServerKind } from '../support/redis.ts';
 import {
   type Comparable,
   isRefusal,
@@ -9,9 +9,9 @@ import {
   type ReplyForm,
   type Request,
   sameDoubles,
-} from './families/family.js';
-import { ALL_FAMILIES } from './families/index.js';
-import { SERVER_REPLIES } from './servers.js';
+} from './families/family.ts';
+import { ALL_FAMILIES } from './families/index.ts';
+import { SERVER_REPLIES } from './servers.ts';
 
 const CLOCK_TOLERANCE_MS = 5000;
 

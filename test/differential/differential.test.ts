@@ -3,11 +3,11 @@
  * `npm run test:differential -- --seconds N --seed S`.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Family } from '../differential/families/family.js';
-import { EQUAL, ONE_DATABASE, Pair } from '../differential/pair.js';
-import { compareWithRedis } from '../differential/run.js';
-import { variants } from '../support/effort.js';
-import { kindOf, type Redis, redisVersion, SERVERS, startRedis } from '../support/redis.js';
+import type { Family } from '../differential/families/family.ts';
+import { EQUAL, ONE_DATABASE, Pair } from '../differential/pair.ts';
+import { compareWithRedis } from '../differential/run.ts';
+import { variants } from '../support/effort.ts';
+import { kindOf, type Redis, redisVersion, SERVERS, startRedis } from '../support/redis.ts';
 
 const LONG = 'x'.repeat(70);
 const FIVE = `XGROUP CREATE x g $ MKSTREAM; ${[1, 2, 3, 4, 5].map((id) => `XADD x ${id} f v`).join('; ')}`;

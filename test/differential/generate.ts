@@ -1,7 +1,7 @@
 /** Random requests for the comparison with Redis: mostly sensible, some of them spoilt. */
-import type { SeededRandom } from '../support/random.js';
-import type { Family, Make, Request } from './families/family.js';
-import { SHARED_KEYS, Vocabulary } from './vocabulary.js';
+import type { SeededRandom } from '../support/random.ts';
+import type { Family, Make, Request } from './families/family.ts';
+import { SHARED_KEYS, Vocabulary } from './vocabulary.ts';
 
 /** A name that no command has. */
 export const UNKNOWN = /^nosuch$/i;

@@ -1,12 +1,12 @@
 /** `npm run test:differential -- --seconds N --seed S --families a,b`: the comparison with Redis, for as long as wanted. */
 import { parseArgs } from 'node:util';
-import { redisVersion, SERVERS, startRedis } from '../support/redis.js';
-import { MEANT } from './compare.js';
-import type { Family } from './families/family.js';
-import { ALL_FAMILIES } from './families/index.js';
-import { ONE_DATABASE } from './pair.js';
-import { compareWithRedis } from './run.js';
-import { NOT_SENT } from './servers.js';
+import { redisVersion, SERVERS, startRedis } from '../support/redis.ts';
+import { MEANT } from './compare.ts';
+import type { Family } from './families/family.ts';
+import { ALL_FAMILIES } from './families/index.ts';
+import { ONE_DATABASE } from './pair.ts';
+import { compareWithRedis } from './run.ts';
+import { NOT_SENT } from './servers.ts';
 
 const REQUESTS_PER_SEED = 20_000;
 const USAGE = `usage: npm run test:differential -- [--seconds N] [--seed S] [--families A,B] [--server NAME] [--meant]

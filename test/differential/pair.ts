@@ -1,10 +1,10 @@
 import { Keyspace } from 'holdfast';
 import { Redis as Client } from 'ioredis';
-import type { Redis, ServerKind } from '../support/redis.js';
-import { comparable, equal, meantDifference } from './compare.js';
-import type { Comparable, Request } from './families/family.js';
-import { UNKNOWN } from './generate.js';
-import { NOT_SENT } from './servers.js';
+import type { Redis, ServerKind } from '../support/redis.ts';
+import { comparable, equal, meantDifference } from './compare.ts';
+import type { Comparable, Request } from './families/family.ts';
+import { UNKNOWN } from './generate.ts';
+import { NOT_SENT } from './servers.ts';
 
 /** Settings of the redis-server that is asked: a keyspace is one database. */
 export const ONE_DATABASE = ['--databases', '1'];

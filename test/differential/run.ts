@@ -1,11 +1,11 @@
 /** The comparison: one sequence of random requests to a real Redis and to a keyspace, every reply held against the other. */
-import { SeededRandom } from '../support/random.js';
-import type { Redis } from '../support/redis.js';
-import type { Comparable, Family, Request } from './families/family.js';
-import { ALL_FAMILIES } from './families/index.js';
-import { Generator } from './generate.js';
-import { type Answers, EQUAL, Pair } from './pair.js';
-import { shrink } from './shrink.js';
+import { SeededRandom } from '../support/random.ts';
+import type { Redis } from '../support/redis.ts';
+import type { Comparable, Family, Request } from './families/family.ts';
+import { ALL_FAMILIES } from './families/index.ts';
+import { Generator } from './generate.ts';
+import { type Answers, EQUAL, Pair } from './pair.ts';
+import { shrink } from './shrink.ts';
 
 /** Requests sent before both states are compared. */
 const BATCH = 400;

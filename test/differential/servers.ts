@@ -2,7 +2,7 @@
  * Where a server differs from holdfast. Redis 8.8 is the reference for stored data and for the values of replies, so
  * it may appear here only for the text of an error or the order of checks.
  */
-import type { ServerKind } from '../support/redis.js';
+import type { ServerKind } from '../support/redis.ts';
 import {
   type Comparable,
   isRefusal,
@@ -10,7 +10,7 @@ import {
   nameOf,
   type Request,
   sameDoubles,
-} from './families/family.js';
+} from './families/family.ts';
 
 const OTHERS: readonly ServerKind[] = ['Redis 7.0', 'Valkey'];
 

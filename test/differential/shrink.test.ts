@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Request } from './families/family.js';
-import { shrink } from './shrink.js';
+import type { Request } from './families/family.ts';
+import { shrink } from './shrink.ts';
 
 const requests: readonly Request[] = Array.from({ length: 1000 }, (_, i) => [
   'SET',

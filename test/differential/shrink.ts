@@ -1,5 +1,5 @@
 /** Makes the requests that lead to a difference few. */
-import type { Request } from './families/family.js';
+import type { Request } from './families/family.ts';
 
 /** Whether the difference is still there after these requests. */
 export type Differs = (requests: readonly Request[]) => Promise<boolean>;

@@ -1,5 +1,5 @@
 /** The words that random requests are made of: few keys, so that types and edges meet, and numbers at the limits. */
-import type { SeededRandom } from '../support/random.js';
+import type { SeededRandom } from '../support/random.ts';
 
 /** Keys that all families use. */
 export const SHARED_KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'ключ', ''];

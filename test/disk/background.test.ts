@@ -2,11 +2,11 @@
 import { appendFileSync, existsSync, statSync, truncateSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import type { DiskThreadOptions } from '../../src/disk/disk-thread.js';
-import { LogFile, readWatermark } from '../../src/disk/log-file.js';
-import { segmentPath } from './directories.js';
-import { entry, vote } from './records.js';
-import { clusterId, failing, SteppedDisk } from './stepped-disk.js';
+import type { DiskThreadOptions } from '../../src/disk/disk-thread.ts';
+import { LogFile, readWatermark } from '../../src/disk/log-file.ts';
+import { segmentPath } from './directories.ts';
+import { entry, vote } from './records.ts';
+import { clusterId, failing, SteppedDisk } from './stepped-disk.ts';
 
 /** Each entry fills a segment. */
 const SMALL = { segmentBytes: 120 };

@@ -7,10 +7,10 @@ import { storedConfiguration } from '../../dist/cluster/partial/offline.js';
 import { systemIo } from '../../dist/cluster/shard/platform.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { Identity, shardDirectory } from '../../dist/disk/identity.js';
-import type { LogRecord } from '../../src/disk/log-content.js';
-import { testRoot } from '../disk/directories.js';
-import { repetitions } from '../support/effort.js';
-import { loadLog } from './directories.js';
+import type { LogRecord } from '../../src/disk/log-content.ts';
+import { testRoot } from '../disk/directories.ts';
+import { repetitions } from '../support/effort.ts';
+import { loadLog } from './directories.ts';
 
 const clusterId = 'c1'.repeat(16);
 const bootstrap = {

@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach } from 'vitest';
-import { LogFile, type LogFileOptions, type OpenedLog } from '../../src/disk/log-file.js';
-import type { Entry } from '../../src/raft/types.js';
+import { LogFile, type LogFileOptions, type OpenedLog } from '../../src/disk/log-file.ts';
+import type { Entry } from '../../src/raft/types.ts';
 
 /** Where tests create their directories: in memory if possible, since some of them sync thousands of times. */
 export const testRoot = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();

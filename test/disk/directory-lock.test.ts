@@ -4,10 +4,10 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
-import { DirectoryLock } from '../../src/disk/directory-lock.js';
-import { has } from '../support/capabilities.js';
-import { emptyDirectory } from './directories.js';
-import { kill, lockElsewhere } from './lock-holder.js';
+import { DirectoryLock } from '../../src/disk/directory-lock.ts';
+import { has } from '../support/capabilities.ts';
+import { emptyDirectory } from './directories.ts';
+import { kill, lockElsewhere } from './lock-holder.ts';
 
 const unshare = ['unshare', '--pid', '--fork', '--kill-child', '--mount-proc'];
 

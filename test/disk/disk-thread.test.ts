@@ -6,13 +6,13 @@ import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync 
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { HoldfastError } from '../../src/base/errors.js';
-import { histogramOf, newDurations } from '../../src/base/histogram.js';
-import { DiskThread, type DiskThreadOptions } from '../../src/disk/disk-thread.js';
-import type { LogRecord } from '../../src/disk/log-content.js';
-import { readWatermark } from '../../src/disk/log-file.js';
-import { until } from '../net/links.js';
-import { createLog, emptyDirectory, loadLog, segmentPath } from './directories.js';
+import type { HoldfastError } from '../../src/base/errors.ts';
+import { histogramOf, newDurations } from '../../src/base/histogram.ts';
+import { DiskThread, type DiskThreadOptions } from '../../src/disk/disk-thread.ts';
+import type { LogRecord } from '../../src/disk/log-content.ts';
+import { readWatermark } from '../../src/disk/log-file.ts';
+import { until } from '../net/links.ts';
+import { createLog, emptyDirectory, loadLog, segmentPath } from './directories.ts';
 
 const compiled = new URL('../../dist/disk/disk-thread.js', import.meta.url).href;
 const clusterId = 'c1'.repeat(16);

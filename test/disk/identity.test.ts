@@ -11,18 +11,18 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import * as durableFile from '../../src/disk/durable-file.js';
+import * as durableFile from '../../src/disk/durable-file.ts';
 import {
   type BootstrapRecord,
   Identity,
   type IdentityOptions,
   readName,
   shardDirectory,
-} from '../../src/disk/identity.js';
-import type { FsyncMode } from '../../src/disk/log-content.js';
-import type { Entry } from '../../src/raft/types.js';
-import { emptyDirectory, loadLog } from './directories.js';
-import { bootstrap } from './records.js';
+} from '../../src/disk/identity.ts';
+import type { FsyncMode } from '../../src/disk/log-content.ts';
+import type { Entry } from '../../src/raft/types.ts';
+import { emptyDirectory, loadLog } from './directories.ts';
+import { bootstrap } from './records.ts';
 
 const boot = 'b1'.repeat(16);
 const nextBoot = 'b2'.repeat(16);

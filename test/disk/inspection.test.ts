@@ -11,13 +11,13 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { FsyncMode } from '../../src/disk/log-content.js';
-import { LogFile } from '../../src/disk/log-file.js';
-import { native } from '../../src/native/addon.js';
-import { steppedLog } from '../raft/stepped-log.js';
-import { HARMS, overwrite, replaceByCopy, segmentsIn } from './harms.js';
-import { entry } from './records.js';
-import { clusterId, SteppedDisk } from './stepped-disk.js';
+import type { FsyncMode } from '../../src/disk/log-content.ts';
+import { LogFile } from '../../src/disk/log-file.ts';
+import { native } from '../../src/native/addon.ts';
+import { steppedLog } from '../raft/stepped-log.ts';
+import { HARMS, overwrite, replaceByCopy, segmentsIn } from './harms.ts';
+import { entry } from './records.ts';
+import { clusterId, SteppedDisk } from './stepped-disk.ts';
 
 const COUNT = 100;
 

@@ -4,12 +4,12 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statfsSync, writeFile
 import { dirname, join } from 'node:path';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import { runThrough } from '../cli/run-cli.js';
-import { SOON } from '../cluster/sharing/workers.js';
-import { has } from '../support/capabilities.js';
-import { freePeers } from '../support/cluster.js';
-import { IS_LONG } from '../support/effort.js';
-import { SmallDisk } from '../support/small-disk.js';
+import { runThrough } from '../cli/run-cli.ts';
+import { SOON } from '../cluster/sharing/workers.ts';
+import { has } from '../support/capabilities.ts';
+import { freePeers } from '../support/cluster.ts';
+import { IS_LONG } from '../support/effort.ts';
+import { SmallDisk } from '../support/small-disk.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -10,9 +10,9 @@ import {
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import type { LogFile, LogFileOptions } from '../../src/disk/log-file.js';
-import { emptyDirectory, type LoadedLog, openLog } from './directories.js';
-import { entry, vote } from './records.js';
+import type { LogFile, LogFileOptions } from '../../src/disk/log-file.ts';
+import { emptyDirectory, type LoadedLog, openLog } from './directories.ts';
+import { entry, vote } from './records.ts';
 
 const options: LogFileOptions = { shard: 0, clusterId: 'c1'.repeat(16) };
 const open = (dir: string, fields: Partial<LogFileOptions> = {}): LoadedLog =>

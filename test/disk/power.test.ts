@@ -4,13 +4,13 @@ import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { FsyncMode } from '../../src/disk/log-content.js';
-import { LogFile, type LogFileOptions } from '../../src/disk/log-file.js';
-import type { TestDevice } from '../../src/native/addon-disk.js';
-import { realDevice } from '../support/devices.js';
-import { emptyDirectory, type LoadedLog, loadLog } from './directories.js';
-import { entry, vote } from './records.js';
-import { clusterId, SteppedDisk } from './stepped-disk.js';
+import type { FsyncMode } from '../../src/disk/log-content.ts';
+import { LogFile, type LogFileOptions } from '../../src/disk/log-file.ts';
+import type { TestDevice } from '../../src/native/addon-disk.ts';
+import { realDevice } from '../support/devices.ts';
+import { emptyDirectory, type LoadedLog, loadLog } from './directories.ts';
+import { entry, vote } from './records.ts';
+import { clusterId, SteppedDisk } from './stepped-disk.ts';
 
 /** A disk that simulates power failures. */
 class FragileDisk implements TestDevice {

@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/cluster.ts';
 
 const modeOf = (path: string): number => statSync(path).mode & 0o777;
 

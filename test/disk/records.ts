@@ -1,6 +1,6 @@
 /** Records for tests. */
-import type { BootstrapRecord } from '../../src/disk/identity.js';
-import type { LogRecord } from '../../src/disk/log-content.js';
+import type { BootstrapRecord } from '../../src/disk/identity.ts';
+import type { LogRecord } from '../../src/disk/log-content.ts';
 
 /** Returns the record of an entry. */
 export const entry = (

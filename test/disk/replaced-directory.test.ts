@@ -2,15 +2,15 @@
 import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { systemIo } from '../../src/cluster/shard/platform.js';
-import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
-import { Identity } from '../../src/disk/identity.js';
-import { snapshotPath } from '../../src/disk/snapshot-files.js';
-import { filesOf } from '../support/files.js';
-import { emptyDirectory } from './directories.js';
-import { replaceByCopy } from './harms.js';
-import { bootstrap, entry } from './records.js';
-import { clusterId, SteppedDisk } from './stepped-disk.js';
+import { systemIo } from '../../src/cluster/shard/platform.ts';
+import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.ts';
+import { Identity } from '../../src/disk/identity.ts';
+import { snapshotPath } from '../../src/disk/snapshot-files.ts';
+import { filesOf } from '../support/files.ts';
+import { emptyDirectory } from './directories.ts';
+import { replaceByCopy } from './harms.ts';
+import { bootstrap, entry } from './records.ts';
+import { clusterId, SteppedDisk } from './stepped-disk.ts';
 
 const MOVED = { code: 'IO', message: expect.stringContaining('was removed, moved or replaced') };
 

@@ -1,10 +1,10 @@
 /** Salvaging a log in which the leader's snapshot replaced a deposed leader's entries (rule S3). */
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { readSalvage } from '../../src/cluster/damage/log-salvage.js';
-import { LogFile } from '../../src/disk/log-file.js';
-import { snapshotPath } from '../../src/disk/snapshot-files.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { readSalvage } from '../../src/cluster/damage/log-salvage.ts';
+import { LogFile } from '../../src/disk/log-file.ts';
+import { snapshotPath } from '../../src/disk/snapshot-files.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
 
 test.each([
   ['that snapshot', { index: 3, term: 2 }, ['4/2', '5/2']],

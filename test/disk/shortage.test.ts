@@ -1,13 +1,13 @@
 /** How the disk thread's writer handles failing system calls. The test drives it step by step. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { histogramOf, newDurations } from '../../src/base/histogram.js';
-import { shortageOf } from '../../src/base/shortage.js';
-import { fileError } from '../../src/disk/durable-file.js';
-import { LogFile } from '../../src/disk/log-file.js';
-import { emptyDirectory, segmentPath } from './directories.js';
-import { entry } from './records.js';
-import { type Code, clusterId, failing, SteppedDisk } from './stepped-disk.js';
+import { histogramOf, newDurations } from '../../src/base/histogram.ts';
+import { shortageOf } from '../../src/base/shortage.ts';
+import { fileError } from '../../src/disk/durable-file.ts';
+import { LogFile } from '../../src/disk/log-file.ts';
+import { emptyDirectory, segmentPath } from './directories.ts';
+import { entry } from './records.ts';
+import { type Code, clusterId, failing, SteppedDisk } from './stepped-disk.ts';
 
 const PASSING = {
   ENOSPC: 'space',

@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { SnapshotFiles } from '../../src/disk/snapshot-files.js';
-import { emptyDirectory } from './directories.js';
+import { SnapshotFiles } from '../../src/disk/snapshot-files.ts';
+import { emptyDirectory } from './directories.ts';
 
 function publish(files: SnapshotFiles, term: number, index: number, content: string): void {
   writeFileSync(files.path({ term, index }), content);

@@ -2,14 +2,14 @@
 import { statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { onTestFinished } from 'vitest';
-import type { HoldfastError } from '../../src/base/errors.js';
-import type { Shortage } from '../../src/base/shortage.js';
-import { DiskThread, type DiskThreadOptions, type Running } from '../../src/disk/disk-thread.js';
-import { readWatermark } from '../../src/disk/log-file.js';
-import { native } from '../../src/native/addon.js';
-import type { TestDevice } from '../../src/native/addon-disk.js';
-import { realDevice } from '../support/devices.js';
-import { createLog, emptyDirectory, segmentPath } from './directories.js';
+import type { HoldfastError } from '../../src/base/errors.ts';
+import type { Shortage } from '../../src/base/shortage.ts';
+import { DiskThread, type DiskThreadOptions, type Running } from '../../src/disk/disk-thread.ts';
+import { readWatermark } from '../../src/disk/log-file.ts';
+import { native } from '../../src/native/addon.ts';
+import type { TestDevice } from '../../src/native/addon-disk.ts';
+import { realDevice } from '../support/devices.ts';
+import { createLog, emptyDirectory, segmentPath } from './directories.ts';
 
 export const clusterId = 'c1'.repeat(16);
 

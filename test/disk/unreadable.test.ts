@@ -2,9 +2,9 @@
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readSalvage } from '../../src/cluster/damage/log-salvage.js';
-import { hasSnapshot } from '../../src/disk/log-content.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { readSalvage } from '../../src/cluster/damage/log-salvage.ts';
+import { hasSnapshot } from '../../src/disk/log-content.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
 
 test('a failed lookup counts as neither a lost snapshot nor a lost shard', async () => {
   using root = temporaryDirectory();

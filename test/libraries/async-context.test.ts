@@ -8,10 +8,10 @@ import { testRedis } from 'holdfast/testing';
 import { Redis } from 'ioredis';
 import { createClient } from 'redis';
 import { expect, onTestFinished, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { startProgram } from '../support/program.js';
-import { redisVersion, startRedis } from '../support/redis.js';
-import { closing } from './library.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { startProgram } from '../support/program.ts';
+import { redisVersion, startRedis } from '../support/redis.ts';
+import { closing } from './library.ts';
 
 const tenant = new AsyncLocalStorage<string>();
 

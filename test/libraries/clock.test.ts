@@ -17,8 +17,8 @@ import { TestClock } from 'holdfast/testing';
 import { RateLimiterRedis } from 'rate-limiter-flexible';
 import { createClient } from 'redis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { repetitions } from '../support/effort.js';
-import { closing, serve } from './library.js';
+import { repetitions } from '../support/effort.ts';
+import { closing, serve } from './library.ts';
 
 const ROUNDS = Number(process.env.HOLDFAST_TEST_CLOCK_ROUNDS ?? repetitions(2, 10));
 const IS_TIMED = process.env.HOLDFAST_TEST_CLOCK_ROUNDS !== undefined;

@@ -17,9 +17,9 @@ import { createClient } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../dist/base/limits.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { redisVersion, startRedis } from '../support/redis.js';
-import { closing } from './library.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { redisVersion, startRedis } from '../support/redis.ts';
+import { closing } from './library.ts';
 
 function directory(): string {
   const { path, remove } = temporaryDirectory();

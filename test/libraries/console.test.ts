@@ -6,7 +6,7 @@ import { type FastifyRequest, fastify } from 'fastify';
 import { open, type Store } from 'holdfast';
 import { consoleHandler } from 'holdfast/console';
 import { expect, onTestFinished, test } from 'vitest';
-import { Client } from '../console/support.js';
+import { Client } from '../console/support.ts';
 
 const BASE = '/admin/store';
 

@@ -13,9 +13,9 @@ import { Service } from 'kubernetes-models/v1';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { checkOpenOptions } from '../../dist/options/open.js';
-import { has } from '../support/capabilities.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { ROOT } from '../support/markdown.js';
+import { has } from '../support/capabilities.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { ROOT } from '../support/markdown.ts';
 
 const MODELS = {
   StatefulSet,

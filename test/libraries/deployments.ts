@@ -6,10 +6,10 @@ import { socketOptions } from 'holdfast/node-redis';
 import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis-5';
 import { expect, onTestFinished, vi } from 'vitest';
-import { freePeers } from '../support/cluster.js';
-import { heldShards, openNonHost, openPartialMode, shardOf } from '../support/partial.js';
-import { redisVersion, startRedis } from '../support/redis.js';
-import type { ClientOptions, Instance } from './library.js';
+import { freePeers } from '../support/cluster.ts';
+import { heldShards, openNonHost, openPartialMode, shardOf } from '../support/partial.ts';
+import { redisVersion, startRedis } from '../support/redis.ts';
+import type { ClientOptions, Instance } from './library.ts';
 
 interface Server {
   readonly path: string;

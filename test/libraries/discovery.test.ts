@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { createCluster, createSentinel } from 'redis';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { has, PYTHONPATH } from '../support/capabilities.js';
-import { nodesOf, PATIENT } from '../support/discovery.js';
-import { ProcessCluster } from '../support/processes.js';
+import { has, PYTHONPATH } from '../support/capabilities.ts';
+import { nodesOf, PATIENT } from '../support/discovery.ts';
+import { ProcessCluster } from '../support/processes.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

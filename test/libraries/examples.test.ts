@@ -4,9 +4,9 @@ import { promisify } from 'node:util';
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';
-import { variants } from '../support/effort.js';
-import { ROOT } from '../support/markdown.js';
-import { Guide, WAIT } from '../system/deploy/guide.js';
+import { variants } from '../support/effort.ts';
+import { ROOT } from '../support/markdown.ts';
+import { Guide, WAIT } from '../system/deploy/guide.ts';
 
 test('the shop confirms a login only after the session is stored', async () => {
   await using guide = new Guide();

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { Queue } from 'bullmq';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { freePeers, temporaryDirectory } from '../support/cluster.js';
-import { repetitions } from '../support/effort.js';
-import { closing } from './library.js';
+import { freePeers, temporaryDirectory } from '../support/cluster.ts';
+import { repetitions } from '../support/effort.ts';
+import { closing } from './library.ts';
 
 const JOBS_PER_PHASE = repetitions(100, 1_000);
 const WAIT = { timeout: 60_000, interval: 50 };

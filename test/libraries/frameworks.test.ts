@@ -14,12 +14,12 @@ import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { isClosedCleanly, shardDirectory } from '../../dist/disk/identity.js';
 import { PROBLEM_NAMES } from '../../dist/status/problems.js';
-import { nodeOf } from '../release/lines/lines.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { ROOT } from '../support/markdown.js';
-import { freePort } from '../support/ports.js';
-import { startProgram } from '../support/program.js';
-import { filesOf, Terminal, visit } from '../system/deploy/guide.js';
+import { nodeOf } from '../release/lines/lines.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { ROOT } from '../support/markdown.ts';
+import { freePort } from '../support/ports.ts';
+import { startProgram } from '../support/program.ts';
+import { filesOf, Terminal, visit } from '../system/deploy/guide.ts';
 
 /** Nuxt and SvelteKit don't support Node.js 20. */
 const NODE = nodeOf('24');

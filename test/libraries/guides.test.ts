@@ -6,9 +6,9 @@ import { Queue } from 'bullmq';
 import { open } from 'holdfast';
 import { redisOptions } from 'holdfast/ioredis';
 import { expect, onTestFinished, test } from 'vitest';
-import { blocksOf, makeProject, ROOT, readPages } from '../support/markdown.js';
-import { printed, startProgram } from '../support/program.js';
-import { filesOf } from '../system/deploy/guide.js';
+import { blocksOf, makeProject, ROOT, readPages } from '../support/markdown.ts';
+import { printed, startProgram } from '../support/program.ts';
+import { filesOf } from '../system/deploy/guide.ts';
 
 const programs = readPages().flatMap(({ path, text }) =>
   blocksOf(text)

@@ -7,11 +7,11 @@ import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } f
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { LINES, nodeOf } from '../release/lines/lines.js';
-import { has } from '../support/capabilities.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { IS_LONG, variants } from '../support/effort.js';
-import { ROOT, typeErrorsOf } from '../support/markdown.js';
+import { LINES, nodeOf } from '../release/lines/lines.ts';
+import { has } from '../support/capabilities.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { IS_LONG, variants } from '../support/effort.ts';
+import { ROOT, typeErrorsOf } from '../support/markdown.ts';
 
 const TIMEOUT_MS = 300_000;
 const NPM_INSTALL = ['install', '--no-audit', '--prefer-offline'];

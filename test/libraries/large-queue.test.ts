@@ -3,8 +3,8 @@ import { Queue, Worker } from 'bullmq';
 import { open } from 'holdfast';
 import { redisOptions } from 'holdfast/ioredis';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { closing } from './library.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { closing } from './library.ts';
 
 /** Set `HOLDFAST_TEST_JOBS` to a multiple of `BATCH` to check the ceiling in the guide. */
 const JOBS = Number(process.env.HOLDFAST_TEST_JOBS ?? 2_000_000);

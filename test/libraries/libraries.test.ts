@@ -1,15 +1,15 @@
 /** Runs the tests of all libraries on a cluster, and in `npm run test:long` on all deployments. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { IS_LONG, repetitions } from '../support/effort.js';
-import { CACHES } from './cases/caches.js';
-import { CLIENTS } from './cases/clients.js';
-import { LIMITS } from './cases/limits.js';
-import { MESSAGES } from './cases/messages.js';
-import { QUEUES } from './cases/queues.js';
-import { DEPLOYMENTS, instanceOf, type Running } from './deployments.js';
-import { updatePage } from './page.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { IS_LONG, repetitions } from '../support/effort.ts';
+import { CACHES } from './cases/caches.ts';
+import { CLIENTS } from './cases/clients.ts';
+import { LIMITS } from './cases/limits.ts';
+import { MESSAGES } from './cases/messages.ts';
+import { QUEUES } from './cases/queues.ts';
+import { DEPLOYMENTS, instanceOf, type Running } from './deployments.ts';
+import { updatePage } from './page.ts';
 
 const LIBRARIES = [...CLIENTS, ...QUEUES, ...LIMITS, ...CACHES, ...MESSAGES];
 const PAGE = new URL('../../docs/guides/redis-clients.md', import.meta.url);

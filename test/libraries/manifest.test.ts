@@ -7,11 +7,11 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { IS_LONG } from '../support/effort.js';
-import { ROOT } from '../support/markdown.js';
-import { freePort } from '../support/ports.js';
-import type { Pod } from './kubernetes/pod.js';
-import { LocalStatefulSet } from './kubernetes/stateful-set.js';
+import { IS_LONG } from '../support/effort.ts';
+import { ROOT } from '../support/markdown.ts';
+import { freePort } from '../support/ports.ts';
+import type { Pod } from './kubernetes/pod.ts';
+import { LocalStatefulSet } from './kubernetes/stateful-set.ts';
 
 const SERVICE = join(ROOT, 'examples/service');
 const PAUSE_MS = 100;

@@ -5,9 +5,9 @@ import { open } from 'holdfast';
 import { redisOptions } from 'holdfast/ioredis';
 import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { expect, onTestFinished, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { redisVersion, startRedis } from '../support/redis.js';
-import { closing } from './library.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { redisVersion, startRedis } from '../support/redis.ts';
+import { closing } from './library.ts';
 
 test.skipIf(redisVersion() === undefined)('a queue moves from Redis to holdfast, and back', async () => {
   const dir = temporaryDirectory();

@@ -7,9 +7,9 @@ import { socketOptions } from 'holdfast/node-redis';
 import { Cluster } from 'ioredis';
 import { createClient, createCluster } from 'redis';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { has, PYTHONPATH } from '../support/capabilities.js';
-import { portsKnown } from '../support/discovery.js';
-import { heldShards, openPartialMode, startSpare, tagOf } from '../support/partial.js';
+import { has, PYTHONPATH } from '../support/capabilities.ts';
+import { portsKnown } from '../support/discovery.ts';
+import { heldShards, openPartialMode, startSpare, tagOf } from '../support/partial.ts';
 
 const LONG = { timeout: 60_000, interval: 20 };
 const keysOf = (client: string): string[] => [0, 1, 2, 3].map((shard) => `${tagOf(shard)}${client}`);

@@ -8,10 +8,10 @@ import { createClient, createClientPool } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
 import { createClient as createClient5 } from 'redis-5';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.js';
-import { redisVersion, startRedis } from '../support/redis.js';
-import { closing } from './library.js';
-import { versionOf } from './page.js';
+import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.ts';
+import { redisVersion, startRedis } from '../support/redis.ts';
+import { closing } from './library.ts';
+import { versionOf } from './page.ts';
 
 type Client = ReturnType<typeof createClient>;
 type Create = (store: Store, socket?: object) => Client;

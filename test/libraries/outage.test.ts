@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpenOptions } from 'holdfast';
 import { test, vi } from 'vitest';
-import { freePeers, temporaryDirectory } from '../support/cluster.js';
-import { variants } from '../support/effort.js';
-import { sendSignal } from '../support/processes.js';
-import { Script } from '../support/script.js';
+import { freePeers, temporaryDirectory } from '../support/cluster.ts';
+import { variants } from '../support/effort.ts';
+import { sendSignal } from '../support/processes.ts';
+import { Script } from '../support/script.ts';
 
 /** BullMQ needs up to a minute to retry a job whose lock has expired. */
 const WAIT = { timeout: 120_000, interval: 100 };

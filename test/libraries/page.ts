@@ -1,6 +1,6 @@
 /** Generates the last sections of `docs/guides/redis-clients.md`. */
 import { readFileSync } from 'node:fs';
-import type { Library } from './library.js';
+import type { Library } from './library.ts';
 
 const HEADING = '### Tested versions\n';
 

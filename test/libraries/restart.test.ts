@@ -9,8 +9,8 @@ import { createClient } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
 import { expect, onTestFinished, test } from 'vitest';
 import { GOODBYE_PUSH } from '../../dist/resp/codec/goodbye.js';
-import { freeAddress, temporaryDirectory } from '../support/cluster.js';
-import { closing, serve } from './library.js';
+import { freeAddress, temporaryDirectory } from '../support/cluster.ts';
+import { closing, serve } from './library.ts';
 
 /** A peer with a directory and a fixed port, and a light client of it. */
 async function deployment(options: { timeoutMs?: number } = {}) {

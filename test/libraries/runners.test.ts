@@ -5,9 +5,9 @@ import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { IS_LONG } from '../support/effort.js';
-import { ROOT } from '../support/markdown.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { IS_LONG } from '../support/effort.ts';
+import { ROOT } from '../support/markdown.ts';
 
 /** A runner that does not exit by itself is killed after this time. */
 const TIMEOUT_MS = 100_000;

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
 import { activePidOf } from '../../dist/disk/directory-lock.js';
-import { isAlive } from '../support/processes.js';
-import { filesOf, Guide, WAIT } from '../system/deploy/guide.js';
+import { isAlive } from '../support/processes.ts';
+import { filesOf, Guide, WAIT } from '../system/deploy/guide.ts';
 
 const WORKERS = 4;
 const KINDS = ['thread', 'child'];

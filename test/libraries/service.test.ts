@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { has } from '../support/capabilities.js';
-import { freeAddress } from '../support/cluster.js';
-import { blocksOf, ROOT } from '../support/markdown.js';
-import { Guide, WAIT } from '../system/deploy/guide.js';
+import { has } from '../support/capabilities.ts';
+import { freeAddress } from '../support/cluster.ts';
+import { blocksOf, ROOT } from '../support/markdown.ts';
+import { Guide, WAIT } from '../system/deploy/guide.ts';
 
 const SERVICE = join(ROOT, 'examples/service');
 

@@ -7,11 +7,11 @@ import { Queue } from 'bullmq';
 import { type OpenOptions, open } from 'holdfast';
 import { redisOptions } from 'holdfast/ioredis';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { freePeers, temporaryDirectory } from '../support/cluster.js';
-import { ROOT } from '../support/markdown.js';
-import { kill } from '../support/program.js';
-import { Script } from '../support/script.js';
-import { diffsOf } from '../system/deploy/guide.js';
+import { freePeers, temporaryDirectory } from '../support/cluster.ts';
+import { ROOT } from '../support/markdown.ts';
+import { kill } from '../support/program.ts';
+import { Script } from '../support/script.ts';
+import { diffsOf } from '../system/deploy/guide.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { ROOT } from '../support/markdown.js';
+import { ROOT } from '../support/markdown.ts';
 
 const { platform, arch } = process;
 const PACKAGE_IMPORT = /(?:^import [^"]*|\bimport\()"(?!\.|node:)([^"]+)"/gm;

@@ -9,8 +9,8 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { repetitions, variants } from '../support/effort.js';
-import { SeededRandom } from '../support/random.js';
+import { repetitions, variants } from '../support/effort.ts';
+import { SeededRandom } from '../support/random.ts';
 
 const ACCOUNTS = 10;
 const TOTAL = ACCOUNTS * 100;

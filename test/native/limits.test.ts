@@ -2,7 +2,7 @@
 import { type CollectionLimits, Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { checkLimits } from '../../dist/native/collection-limits.js';
-import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.ts';
 
 const tight: Partial<CollectionLimits> = {
   hashMaxListpackEntries: 2,

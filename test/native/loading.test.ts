@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, expect, test, vi } from 'vitest';
-import { copyAddon } from '../support/cargo.js';
-import { freeAddress } from '../support/cluster.js';
+import { copyAddon } from '../support/cargo.ts';
+import { freeAddress } from '../support/cluster.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

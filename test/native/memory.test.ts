@@ -4,8 +4,8 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Keyspace, type MaxMemoryPolicy, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { failure, misuse, wrong } from '../commands/suite/subject.js';
-import { repetitions } from '../support/effort.js';
+import { failure, misuse, wrong } from '../commands/suite/subject.ts';
+import { repetitions } from '../support/effort.ts';
 
 const MIB = 1024 * 1024;
 const OOM = { code: 'OOM', message: "OOM command not allowed when used memory > 'maxmemory'." };

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Keyspace } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { variants } from '../support/effort.js';
+import { variants } from '../support/effort.ts';
 
 const program = fileURLToPath(new URL('../support/workers/no-memory.mjs', import.meta.url));
 

@@ -2,8 +2,8 @@
 import { Keyspace } from 'holdfast';
 import { Redis as Client } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ONE_DATABASE } from '../differential/pair.js';
-import { REDIS_MISSING, type Redis, redisVersion, startRedis } from '../support/redis.js';
+import { ONE_DATABASE } from '../differential/pair.ts';
+import { REDIS_MISSING, type Redis, redisVersion, startRedis } from '../support/redis.ts';
 
 const missing = redisVersion() === undefined;
 

@@ -7,7 +7,7 @@ import { expect, test, vi } from 'vitest';
 import { localSources } from '../../dist/commands/feeds/local-sources.js';
 import { native } from '../../dist/native/addon.js';
 import { asFailure } from '../../dist/rdb/corrupt.js';
-import { RawClient } from '../resp-server/raw-client.js';
+import { RawClient } from '../resp-server/raw-client.ts';
 
 // Read by the addon when it creates a handle.
 vi.hoisted(() => {

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { expect, onTestFinished, test } from 'vitest';
-import { isBug } from '../../src/base/bugs.js';
-import { HoldfastError } from '../../src/base/errors.js';
-import { deferred } from '../../src/base/wait.js';
-import { type LinkMessage, ThreadLink } from '../../src/native/thread-link.js';
+import { isBug } from '../../src/base/bugs.ts';
+import { HoldfastError } from '../../src/base/errors.ts';
+import { deferred } from '../../src/base/wait.ts';
+import { type LinkMessage, ThreadLink } from '../../src/native/thread-link.ts';
 
 /** A function cannot be posted to another thread. */
 const BUG = new TypeError('planted', { cause: () => {} });

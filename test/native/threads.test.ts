@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/cluster.ts';
 
 const script = new URL('../support/workers/worker.mjs', import.meta.url);
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { formatAddress, parseAddress } from '../../src/net/address.js';
+import { formatAddress, parseAddress } from '../../src/net/address.ts';
 
 describe('addresses', () => {
   it.each([

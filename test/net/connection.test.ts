@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
-import { Connection } from '../../src/net/connection.js';
-import { HAS_FAST_PATH } from './runtime.js';
+import { encodeFrame, FrameKind } from '../../src/net/codec/frame.ts';
+import { Connection } from '../../src/net/connection.ts';
+import { HAS_FAST_PATH } from './runtime.ts';
 
 const MiB = 1024 * 1024;
 

@@ -3,10 +3,10 @@ import dns from 'node:dns';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
-import type { LinkPeer } from '../../src/net/link.js';
-import type { TcpProxy } from '../support/tcp-proxy.js';
-import { makePeer, members, type Peer, until } from './links.js';
-import { openProxy } from './proxies.js';
+import type { LinkPeer } from '../../src/net/link.ts';
+import type { TcpProxy } from '../support/tcp-proxy.ts';
+import { makePeer, members, type Peer, until } from './links.ts';
+import { openProxy } from './proxies.ts';
 
 interface Pair {
   readonly a: Peer;

@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { limits } from '../../src/base/limits.js';
+import { limits } from '../../src/base/limits.ts';
 import {
   encodeFrame,
   type Frame,
   FrameDecoder,
   FrameKind,
   frameHeaderBytes,
-} from '../../src/net/codec/frame.js';
-import { Field } from '../../src/raft/native-log.js';
-import { steppedLog } from '../raft/stepped-log.js';
-import { encodeFullMessage } from '../support/log-messages.js';
+} from '../../src/net/codec/frame.ts';
+import { Field } from '../../src/raft/native-log.ts';
+import { steppedLog } from '../raft/stepped-log.ts';
+import { encodeFullMessage } from '../support/log-messages.ts';
 
 function decode(chunks: readonly Uint8Array[], frameBytesMax: number = limits.frameBytesMax): Frame[] {
   const frames: Frame[] = [];

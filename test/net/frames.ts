@@ -1,4 +1,4 @@
-import { type Frame, FrameDecoder } from '../../src/net/codec/frame.js';
+import { type Frame, FrameDecoder } from '../../src/net/codec/frame.ts';
 
 /** Decodes the first frame in `bytes`. */
 export function frameOf(bytes: Buffer | undefined): Frame {

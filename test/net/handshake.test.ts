@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { encodeFrame, FrameKind, noShard } from '../../src/net/codec/frame.js';
-import { encodeJson } from '../../src/net/codec/json-body.js';
-import { type ConnectionKind, Handshake } from '../../src/net/handshake.js';
-import { frameOf } from './frames.js';
-import { helloOf } from './hello.js';
-import { keysOf } from './keys.js';
+import { encodeFrame, FrameKind, noShard } from '../../src/net/codec/frame.ts';
+import { encodeJson } from '../../src/net/codec/json-body.ts';
+import { type ConnectionKind, Handshake } from '../../src/net/handshake.ts';
+import { frameOf } from './frames.ts';
+import { helloOf } from './hello.ts';
+import { keysOf } from './keys.ts';
 
 const channel = (name: string) => () => Buffer.from(name);
 const keys = (secret: string | undefined) => (secret === undefined ? undefined : keysOf(secret));

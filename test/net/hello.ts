@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { Hello } from '../../src/net/handshake.js';
+import type { Hello } from '../../src/net/handshake.ts';
 
 /**
  * Returns the identity of the process with this member id and name (1 = a, 2 = b, ...), with a new run id.

@@ -2,10 +2,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it } from 'vitest';
-import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
-import type { LinkOptions, LinkPeer } from '../../src/net/link.js';
-import { keysOf } from './keys.js';
-import { makePeer, members, type Peer, until } from './links.js';
+import { encodeFrame, FrameKind } from '../../src/net/codec/frame.ts';
+import type { LinkOptions, LinkPeer } from '../../src/net/link.ts';
+import { keysOf } from './keys.ts';
+import { makePeer, members, type Peer, until } from './links.ts';
 
 const script = fileURLToPath(new URL('peer-process.ts', import.meta.url));
 const children: ChildProcess[] = [];

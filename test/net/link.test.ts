@@ -1,18 +1,18 @@
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { protocolError } from '../../src/base/errors.js';
-import { encodeFrame, FrameKind, noShard } from '../../src/net/codec/frame.js';
-import { decodeHeartbeatReplies, decodeHeartbeats } from '../../src/net/codec/message-codec.js';
-import { Connection } from '../../src/net/connection.js';
-import type { Link, LinkPeer } from '../../src/net/link.js';
-import { connectClient } from '../../src/net/status-client.js';
-import type { Heartbeat } from '../../src/raft/types.js';
-import { helloOf } from './hello.js';
-import { keysOf } from './keys.js';
-import { makeCluster, makePeer, members, type Peer, until } from './links.js';
-import { openProxy } from './proxies.js';
-import { HAS_FAST_PATH } from './runtime.js';
+import { protocolError } from '../../src/base/errors.ts';
+import { encodeFrame, FrameKind, noShard } from '../../src/net/codec/frame.ts';
+import { decodeHeartbeatReplies, decodeHeartbeats } from '../../src/net/codec/message-codec.ts';
+import { Connection } from '../../src/net/connection.ts';
+import type { Link, LinkPeer } from '../../src/net/link.ts';
+import { connectClient } from '../../src/net/status-client.ts';
+import type { Heartbeat } from '../../src/raft/types.ts';
+import { helloOf } from './hello.ts';
+import { keysOf } from './keys.ts';
+import { makeCluster, makePeer, members, type Peer, until } from './links.ts';
+import { openProxy } from './proxies.ts';
+import { HAS_FAST_PATH } from './runtime.ts';
 
 const propose = (body: string): Buffer => encodeFrame(FrameKind.propose, 0, Buffer.from(body));
 const heartbeat = (from: number, to: number, term: number): Heartbeat => ({

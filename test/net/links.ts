@@ -1,12 +1,12 @@
 /** Links on loopback for tests: real sockets, made and closed per test. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach } from 'vitest';
-import type { HoldfastError } from '../../src/base/errors.js';
-import type { Frame } from '../../src/net/codec/frame.js';
-import type { Hello } from '../../src/net/handshake.js';
-import { Link, type LinkOptions, type LinkPeer } from '../../src/net/link.js';
-import { freePort } from '../support/ports.js';
-import { helloOf } from './hello.js';
+import type { HoldfastError } from '../../src/base/errors.ts';
+import type { Frame } from '../../src/net/codec/frame.ts';
+import type { Hello } from '../../src/net/handshake.ts';
+import { Link, type LinkOptions, type LinkPeer } from '../../src/net/link.ts';
+import { freePort } from '../support/ports.ts';
+import { helloOf } from './hello.ts';
 
 let links: Link[] = [];
 afterEach(async () => {

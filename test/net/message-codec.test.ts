@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/codec/frame.js';
+import { type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/codec/frame.ts';
 import {
   decodeHeartbeatReplies,
   decodeHeartbeats,
   encodeHeartbeatReplies,
   encodeHeartbeats,
-} from '../../src/net/codec/message-codec.js';
+} from '../../src/net/codec/message-codec.ts';
 import {
   decodeSnapshotAck,
   decodeSnapshotChunk,
@@ -14,10 +14,10 @@ import {
   encodeSnapshotAck,
   encodeSnapshotChunk,
   encodeSnapshotOffer,
-} from '../../src/net/codec/snapshot-codec.js';
-import { decodeChecked, steppedLog, takeWrite } from '../raft/stepped-log.js';
-import { encodeFullMessage } from '../support/log-messages.js';
-import { append, heartbeat, heartbeatReply, message } from './messages.js';
+} from '../../src/net/codec/snapshot-codec.ts';
+import { decodeChecked, steppedLog, takeWrite } from '../raft/stepped-log.ts';
+import { encodeFullMessage } from '../support/log-messages.ts';
+import { append, heartbeat, heartbeatReply, message } from './messages.ts';
 
 function only(bytes: Buffer): Frame {
   const frames: Frame[] = [];

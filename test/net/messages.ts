@@ -1,7 +1,7 @@
 /** Generators of protocol messages for property tests. */
 import fc from 'fast-check';
-import type { Heartbeat, HeartbeatReply } from '../../src/raft/types.js';
-import type { FullAppend, FullMessage } from '../support/log-messages.js';
+import type { Heartbeat, HeartbeatReply } from '../../src/raft/types.ts';
+import type { FullAppend, FullMessage } from '../support/log-messages.ts';
 
 const count = fc.maxSafeNat();
 const time = fc.double({ noNaN: true, noDefaultInfinity: true }).map((value) => value + 0);

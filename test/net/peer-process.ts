@@ -3,10 +3,10 @@
  * JSON. It sends back each request as its length. On SIGTERM it closes the link and does nothing else: it
  * must then end by itself.
  */
-import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
-import { Link, type LinkPeer } from '../../src/net/link.js';
-import { helloOf } from './hello.js';
-import { keysOf } from './keys.js';
+import { encodeFrame, FrameKind } from '../../src/net/codec/frame.ts';
+import { Link, type LinkPeer } from '../../src/net/link.ts';
+import { helloOf } from './hello.ts';
+import { keysOf } from './keys.ts';
 
 const self = Number(process.argv[2]);
 const hello = helloOf(self);

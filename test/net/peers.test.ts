@@ -1,11 +1,11 @@
 /** Peers that come, go and are replaced. */
 import { describe, expect, it } from 'vitest';
-import { HoldfastError } from '../../src/base/errors.js';
-import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
-import type { LinkOptions, LinkPeer } from '../../src/net/link.js';
-import { memberIdOf } from '../../src/raft/configuration.js';
-import { helloOf } from './hello.js';
-import { makePeer, members, type Peer, until } from './links.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import { encodeFrame, FrameKind } from '../../src/net/codec/frame.ts';
+import type { LinkOptions, LinkPeer } from '../../src/net/link.ts';
+import { memberIdOf } from '../../src/raft/configuration.ts';
+import { helloOf } from './hello.ts';
+import { makePeer, members, type Peer, until } from './links.ts';
 
 /** Process a, and a function that starts others. They connect to a and accept no connections. */
 async function startHub(options: Partial<LinkOptions> = {}) {

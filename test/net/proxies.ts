@@ -1,6 +1,6 @@
 /** TCP proxies that end with their test. */
 import { afterEach } from 'vitest';
-import { TcpProxy } from '../support/tcp-proxy.js';
+import { TcpProxy } from '../support/tcp-proxy.ts';
 
 const proxies: TcpProxy[] = [];
 afterEach(async () => {

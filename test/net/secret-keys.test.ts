@@ -1,21 +1,21 @@
 /** The keys that are derived from `secret`, and lists of secrets. */
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { Handshake } from '../../src/net/handshake.js';
-import { deriveKeys, offerPsk, pipeKeysOf, selectPsk } from '../../src/net/secret-keys.js';
-import { probePeer } from '../../src/net/status-client.js';
+import { Handshake } from '../../src/net/handshake.ts';
+import { deriveKeys, offerPsk, pipeKeysOf, selectPsk } from '../../src/net/secret-keys.ts';
+import { probePeer } from '../../src/net/status-client.ts';
 import {
   checkOpenOptions,
   type OpenOptions,
   withSecretKeys,
   workerSettingsOf,
-} from '../../src/options/open.js';
-import { pemOf } from '../support/certificates.js';
-import { frameOf } from './frames.js';
-import { helloOf } from './hello.js';
-import { keysOf } from './keys.js';
-import { makePeer, members } from './links.js';
-import { authorities } from './tls/support.js';
+} from '../../src/options/open.ts';
+import { pemOf } from '../support/certificates.ts';
+import { frameOf } from './frames.ts';
+import { helloOf } from './hello.ts';
+import { keysOf } from './keys.ts';
+import { makePeer, members } from './links.ts';
+import { authorities } from './tls/support.ts';
 
 const SECRET = 'correct horse battery stäple';
 /** Computed independently, with Python's hashlib and hmac. Released peers depend on these values, so never update them. */

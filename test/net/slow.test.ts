@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, Socket } from 'node:net';
 import { expect, it, vi } from 'vitest';
-import { PathProbe } from '../../src/net/path-probe.js';
-import { makePeer, members, until } from './links.js';
-import { openProxy } from './proxies.js';
+import { PathProbe } from '../../src/net/path-probe.ts';
+import { makePeer, members, until } from './links.ts';
+import { openProxy } from './proxies.ts';
 
 it('peers connect if the whole handshake takes longer than the limit for one step', async () => {
   const peers = await members(2);

@@ -1,7 +1,7 @@
 /** Each case has its own process, because an option is reported only once. */
 import { expect, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { startProgram } from '../support/program.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { startProgram } from '../support/program.ts';
 
 const PRELUDE = `
   import { Keyspace, open, openShared, optionsFromEnv } from 'holdfast';

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { Keyspace, type OpenOptions, open, optionsFromEnv } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { checkOpenOptions } from '../../dist/options/open.js';
-import { run } from '../cli/run-cli.js';
-import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.js';
-import { ROOT } from '../support/markdown.js';
-import { freePort } from '../support/ports.js';
+import { run } from '../cli/run-cli.ts';
+import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.ts';
+import { ROOT } from '../support/markdown.ts';
+import { freePort } from '../support/ports.ts';
 
 const LONG = { timeout: 60_000 };
 

@@ -1,10 +1,10 @@
-import { frameHeaderBytes, splitFrames } from '../../src/net/codec/frame.js';
-import type { Configuration } from '../../src/raft/configuration.js';
-import type { Core } from '../../src/raft/core.js';
-import { TIMERS } from '../../src/raft/limits.js';
-import { Condition, Field } from '../../src/raft/native-log.js';
-import { PartialHosting } from '../../src/raft/partial/partial-hosting.js';
-import { Raft } from '../../src/raft/raft.js';
+import { frameHeaderBytes, splitFrames } from '../../src/net/codec/frame.ts';
+import type { Configuration } from '../../src/raft/configuration.ts';
+import type { Core } from '../../src/raft/core.ts';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { Condition, Field } from '../../src/raft/native-log.ts';
+import { PartialHosting } from '../../src/raft/partial/partial-hosting.ts';
+import { Raft } from '../../src/raft/raft.ts';
 import type {
   Entry,
   EntryId,
@@ -15,15 +15,15 @@ import type {
   Milliseconds,
   ReadState,
   Timers,
-} from '../../src/raft/types.js';
+} from '../../src/raft/types.ts';
 import {
   decodeFullMessage,
   encodeFullMessage,
   type FullMessage,
   packMessage,
   unpackMessage,
-} from '../support/log-messages.js';
-import { type SteppedLog, steppedLog, takeWrite, type Write } from './stepped-log.js';
+} from '../support/log-messages.ts';
+import { type SteppedLog, steppedLog, takeWrite, type Write } from './stepped-log.ts';
 
 /** R10: how long the leader of a series of writes delays a commit index. */
 export const COMMIT_DELAY_MS = 2;

@@ -1,11 +1,11 @@
 /** Timeouts grow while messages are late, shrink afterwards, and stay short on a healthy network (E1, E13). */
 import { describe, expect, it } from 'vitest';
-import { isCurrent } from '../../src/cluster/followers.js';
-import { DELAY, TIMERS } from '../../src/raft/limits.js';
-import type { MemberId, PreVote } from '../../src/raft/types.js';
-import type { FullMessage } from '../support/log-messages.js';
-import { SeededRandom } from '../support/random.js';
-import { Cluster, configurationOf, type Filter, without } from './cluster.js';
+import { isCurrent } from '../../src/cluster/followers.ts';
+import { DELAY, TIMERS } from '../../src/raft/limits.ts';
+import type { MemberId, PreVote } from '../../src/raft/types.ts';
+import type { FullMessage } from '../support/log-messages.ts';
+import { SeededRandom } from '../support/random.ts';
+import { Cluster, configurationOf, type Filter, without } from './cluster.ts';
 
 const { electionTimeoutMs, heartbeatMs, stepDownMs } = TIMERS;
 

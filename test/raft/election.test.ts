@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { TIMERS } from '../../src/raft/limits.js';
-import type { FullMessage } from '../support/log-messages.js';
-import { between, Cluster, from, ofType, without } from './cluster.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import type { FullMessage } from '../support/log-messages.ts';
+import { between, Cluster, from, ofType, without } from './cluster.ts';
 
 const VOTE = { type: 'vote', term: 1, lastIndex: 0, lastTerm: 0, transfer: false } as const;
 const BEAT = {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { TIMERS } from '../../src/raft/limits.js';
-import { Rules } from '../../src/raft/rules.js';
-import { between, Cluster, configurationOf, from, ofType, without } from './cluster.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { Rules } from '../../src/raft/rules.ts';
+import { between, Cluster, configurationOf, from, ofType, without } from './cluster.ts';
 
 const LEASE_MS = new Rules().leaseLength(TIMERS);
 

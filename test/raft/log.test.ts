@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import type { Append } from '../../src/raft/types.js';
-import { ENTRY_BYTES, packMessage } from '../support/log-messages.js';
-import { configurationOf } from './cluster.js';
-import { steppedLog } from './stepped-log.js';
+import type { Append } from '../../src/raft/types.ts';
+import { ENTRY_BYTES, packMessage } from '../support/log-messages.ts';
+import { configurationOf } from './cluster.ts';
+import { steppedLog } from './stepped-log.ts';
 
 it('a log finds the lowest index that fits a byte budget', () => {
   const entries = Array.from({ length: 10 }, (_, at) => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { hostingOf } from '../../src/raft/partial/partial-hosting.js';
-import type { MemberId } from '../../src/raft/types.js';
-import { between, Cluster, configurationOf, from, ofType, to } from './cluster.js';
+import { hostingOf } from '../../src/raft/partial/partial-hosting.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import { between, Cluster, configurationOf, from, ofType, to } from './cluster.ts';
 
 /** Changes the voters in two steps, as the driver does: the joint configuration first. */
 function change(cluster: Cluster, leader: MemberId, voters: readonly MemberId[], old: readonly MemberId[]) {

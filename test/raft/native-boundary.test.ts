@@ -1,8 +1,8 @@
 /** The native log handles most messages without the Raft core, whose later decisions must still account for them. */
 import { expect, it } from 'vitest';
-import { TIMERS } from '../../src/raft/limits.js';
-import { encodeFullMessage, type FullAppend, type FullMessage } from '../support/log-messages.js';
-import { between, Cluster, configurationOf, from, ofType, to } from './cluster.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { encodeFullMessage, type FullAppend, type FullMessage } from '../support/log-messages.ts';
+import { between, Cluster, configurationOf, from, ofType, to } from './cluster.ts';
 
 const { heartbeatMs, leaseMs, electionTimeoutMs } = TIMERS;
 

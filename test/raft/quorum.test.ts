@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { FollowerField } from '../../src/raft/native-log.js';
-import { majority, quorumValue } from '../../src/raft/quorum.js';
-import type { MemberId } from '../../src/raft/types.js';
-import { encodeFullMessage } from '../support/log-messages.js';
-import { steppedLog } from './stepped-log.js';
+import { FollowerField } from '../../src/raft/native-log.ts';
+import { majority, quorumValue } from '../../src/raft/quorum.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import { encodeFullMessage } from '../support/log-messages.ts';
+import { steppedLog } from './stepped-log.ts';
 
 /** The obvious way: the largest value that a majority of some subset agrees on. */
 function obvious(values: readonly number[]): number {

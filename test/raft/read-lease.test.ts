@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { GRANT_PAUSE_MS, TIMERS } from '../../src/raft/limits.js';
-import type { MemberId } from '../../src/raft/types.js';
-import type { FullMessage } from '../support/log-messages.js';
-import { between, Cluster, ofType, to, without } from './cluster.js';
+import { GRANT_PAUSE_MS, TIMERS } from '../../src/raft/limits.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import type { FullMessage } from '../support/log-messages.ts';
+import { between, Cluster, ofType, to, without } from './cluster.ts';
 
 /** Peer 1 leads, and `leaseholder` has just received a grant. */
 function withLeaseholder(leaseholder: MemberId = 3, replicas = 0): Cluster {

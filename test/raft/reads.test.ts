@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { between, Cluster, ofType, to, without } from './cluster.js';
+import { between, Cluster, ofType, to, without } from './cluster.ts';
 
 function led(leaseReads = false): Cluster {
   const cluster = new Cluster({ leaseReads });

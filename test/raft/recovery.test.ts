@@ -1,9 +1,9 @@
 /** Power failures on peers that acknowledge entries before syncing them (rules P1 to P4). */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { nextRollCallTerm } from '../../src/raft/generation.js';
-import type { MemberId } from '../../src/raft/types.js';
-import { Cluster, type Filter, ofType, without } from './cluster.js';
+import { nextRollCallTerm } from '../../src/raft/generation.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import { Cluster, type Filter, ofType, without } from './cluster.ts';
 
 const DRAWS = [0.1, 0.8, 0.4, 0.95, 0.25, 0.6, 0.05];
 const RECOVERED_MS = 12_000;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { transfereeOf, votersStatus } from '../../src/cluster/followers.js';
-import { LIMITS, STORE_WITHIN_MS, TIMERS } from '../../src/raft/limits.js';
-import type { Entry } from '../../src/raft/types.js';
-import type { FullAppend, FullMessage } from '../support/log-messages.js';
-import { between, Cluster, from, ofType, to, without } from './cluster.js';
+import { transfereeOf, votersStatus } from '../../src/cluster/followers.ts';
+import { LIMITS, STORE_WITHIN_MS, TIMERS } from '../../src/raft/limits.ts';
+import type { Entry } from '../../src/raft/types.ts';
+import type { FullAppend, FullMessage } from '../support/log-messages.ts';
+import { between, Cluster, from, ofType, to, without } from './cluster.ts';
 
 function led(options: ConstructorParameters<typeof Cluster>[0] = {}): Cluster {
   const cluster = new Cluster(options);

@@ -1,10 +1,10 @@
 /** Slow disks and links delay the protocol, but cause no leader change (E2, E10, G4). */
 import { describe, expect, it } from 'vitest';
-import { MIN_BYTES_PER_MS, TIMERS } from '../../src/raft/limits.js';
-import type { MemberId } from '../../src/raft/types.js';
-import type { FullAppend } from '../support/log-messages.js';
-import { SeededRandom } from '../support/random.js';
-import { between, Cluster, ofType } from './cluster.js';
+import { MIN_BYTES_PER_MS, TIMERS } from '../../src/raft/limits.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import type { FullAppend } from '../support/log-messages.ts';
+import { SeededRandom } from '../support/random.ts';
+import { between, Cluster, ofType } from './cluster.ts';
 
 /** Passes time while each sync takes `syncMs` and covers what was written before it began. */
 class SlowDisks {

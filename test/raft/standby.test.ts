@@ -1,10 +1,10 @@
 /** A standby receives entries no faster than it applies them (rule R12). */
 import { expect, onTestFinished, test } from 'vitest';
-import { native } from '../../src/native/addon.js';
-import { frameHeaderBytes } from '../../src/net/codec/frame.js';
-import { Condition, Field } from '../../src/raft/native-log.js';
-import { decodeFullMessage, ENTRY_BYTES, encodeFullMessage } from '../support/log-messages.js';
-import { DEFAULTS } from './stepped-log.js';
+import { native } from '../../src/native/addon.ts';
+import { frameHeaderBytes } from '../../src/net/codec/frame.ts';
+import { Condition, Field } from '../../src/raft/native-log.ts';
+import { decodeFullMessage, ENTRY_BYTES, encodeFullMessage } from '../support/log-messages.ts';
+import { DEFAULTS } from './stepped-log.ts';
 
 const ACKNOWLEDGED = { type: 'appendReply', ok: true, index: 3 };
 const EMPTY = Buffer.alloc(0);

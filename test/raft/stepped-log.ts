@@ -1,14 +1,14 @@
-import { parsing } from '../../src/cluster/shard/replicated-log.js';
-import { native } from '../../src/native/addon.js';
-import type { NativeLogQueue } from '../../src/native/addon-disk.js';
-import type { NativeLogOptions, NativeLogs, NativeShardLog } from '../../src/native/addon-log.js';
-import { decodeMessage } from '../../src/net/codec/message-codec.js';
-import type { Configuration } from '../../src/raft/configuration.js';
-import { LIMITS, TIMERS } from '../../src/raft/limits.js';
-import { entryOf, Log } from '../../src/raft/log.js';
-import { entryKindCode } from '../../src/raft/native-log.js';
-import type { Entry, HardState } from '../../src/raft/types.js';
-import { type FullMessage, unpackMessage } from '../support/log-messages.js';
+import { parsing } from '../../src/cluster/shard/replicated-log.ts';
+import { native } from '../../src/native/addon.ts';
+import type { NativeLogQueue } from '../../src/native/addon-disk.ts';
+import type { NativeLogOptions, NativeLogs, NativeShardLog } from '../../src/native/addon-log.ts';
+import { decodeMessage } from '../../src/net/codec/message-codec.ts';
+import type { Configuration } from '../../src/raft/configuration.ts';
+import { LIMITS, TIMERS } from '../../src/raft/limits.ts';
+import { entryOf, Log } from '../../src/raft/log.ts';
+import { entryKindCode } from '../../src/raft/native-log.ts';
+import type { Entry, HardState } from '../../src/raft/types.ts';
+import { type FullMessage, unpackMessage } from '../support/log-messages.ts';
 
 export const DEFAULTS: NativeLogOptions = {
   ...LIMITS,

@@ -1,8 +1,8 @@
 /** When a peer sends, when it stops sending, and when it knows that it is isolated. */
 import { describe, expect, it } from 'vitest';
-import { TIMERS } from '../../src/raft/limits.js';
-import { encodeControl, encodeProposal } from '../support/payloads.js';
-import { Cluster, COMMIT_DELAY_MS, type Filter, from, to, without } from './cluster.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { encodeControl, encodeProposal } from '../support/payloads.ts';
+import { Cluster, COMMIT_DELAY_MS, type Filter, from, to, without } from './cluster.ts';
 
 const { heartbeatMs, leaseMs, electionTimeoutMs } = TIMERS;
 

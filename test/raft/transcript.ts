@@ -1,5 +1,5 @@
-import type { FullMessage } from '../support/log-messages.js';
-import { Cluster, type Filter } from './cluster.js';
+import type { FullMessage } from '../support/log-messages.ts';
+import { Cluster, type Filter } from './cluster.ts';
 
 /**
  * Runs a transcript: commands, a line of dashes, what came of them, and prose between. The expected part holds state and

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { rewrite } from './transcript.js';
+import { rewrite } from './transcript.ts';
 
 const FOLDER = join(import.meta.dirname, 'testdata');
 

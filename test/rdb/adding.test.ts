@@ -6,8 +6,8 @@ import { CorruptRdbError } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { loadKeys } from '../../dist/engine/load.js';
 import { closePool } from '../../dist/rdb/index.js';
-import { file, stringKey } from './build.js';
-import { Temporary } from './temporary.js';
+import { file, stringKey } from './build.ts';
+import { Temporary } from './temporary.ts';
 
 const KEYS = 50_000;
 const SLOW = { timeout: 60_000 };

@@ -4,7 +4,7 @@ import { Keyspace } from 'holdfast';
 import { afterAll, expect, test } from 'vitest';
 import { checkRdb, closePool, requests } from '../../dist/rdb/index.js';
 import { threadsMax } from '../../dist/rdb/pool.js';
-import { Temporary } from './temporary.js';
+import { Temporary } from './temporary.ts';
 
 const temporary = new Temporary();
 afterAll(closePool);

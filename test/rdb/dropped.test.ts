@@ -7,11 +7,11 @@ import { Keyspace, open } from 'holdfast';
 import { checkRdb, convertRdb, diffRdb, rdbJson, restoreRdb, writeRdb } from 'holdfast/rdb';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { closePool, loadFile, requests } from '../../dist/rdb/index.js';
-import { run } from '../cli/run-cli.js';
-import { startPrimary } from '../store/upstream/support.js';
-import { freePeers } from '../support/cluster.js';
-import { file, smallFile, stringKey } from './build.js';
-import { Temporary } from './temporary.js';
+import { run } from '../cli/run-cli.ts';
+import { startPrimary } from '../store/upstream/support.ts';
+import { freePeers } from '../support/cluster.ts';
+import { file, smallFile, stringKey } from './build.ts';
+import { Temporary } from './temporary.ts';
 
 afterAll(closePool);
 

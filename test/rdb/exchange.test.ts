@@ -2,10 +2,10 @@
 import { Redis } from 'ioredis';
 import { afterAll, describe, expect, test } from 'vitest';
 import { closePool, loadFile, saveFile } from '../../dist/rdb/index.js';
-import { SeededRandom } from '../support/random.js';
-import { REDIS_MISSING, redisVersion, startRedis } from '../support/redis.js';
-import { FAR_MS, Local } from './local.js';
-import { Temporary } from './temporary.js';
+import { SeededRandom } from '../support/random.ts';
+import { REDIS_MISSING, redisVersion, startRedis } from '../support/redis.ts';
+import { FAR_MS, Local } from './local.ts';
+import { Temporary } from './temporary.ts';
 
 afterAll(closePool);
 

@@ -8,10 +8,10 @@ import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { native } from '../../dist/native/addon.js';
-import { runUnprivileged } from '../cli/run-cli.js';
-import { has } from '../support/capabilities.js';
-import { TestCluster } from '../support/cluster.js';
-import { Temporary } from './temporary.js';
+import { runUnprivileged } from '../cli/run-cli.ts';
+import { has } from '../support/capabilities.ts';
+import { TestCluster } from '../support/cluster.ts';
+import { Temporary } from './temporary.ts';
 
 const PACKAGE = new URL('../../dist/index.js', import.meta.url).href;
 const RING = 256;

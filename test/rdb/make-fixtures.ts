@@ -12,10 +12,10 @@ import { dirname, join } from 'node:path';
 import { rdbJson } from 'holdfast/rdb';
 import { Redis } from 'ioredis';
 import { closePool } from '../../dist/rdb/index.js';
-import { comparable } from '../differential/compare.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { missingServers, startRedis } from '../support/redis.js';
-import { OWN_FIXTURES } from './fixtures.js';
+import { comparable } from '../differential/compare.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { missingServers, startRedis } from '../support/redis.ts';
+import { OWN_FIXTURES } from './fixtures.ts';
 
 /** 1 January 2100, in Unix milliseconds. */
 const FAR_MS = 4_102_444_800_000;

@@ -17,10 +17,10 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { NewFile } from '../../dist/platform/new-file.js';
 import { closePool, saveFile } from '../../dist/rdb/index.js';
 import { convertRdb, type RdbWrittenKey, writeRdb } from '../../dist/rdb/tools/index.js';
-import { has } from '../support/capabilities.js';
-import { smallFile } from './build.js';
-import { Local } from './local.js';
-import { Temporary } from './temporary.js';
+import { has } from '../support/capabilities.ts';
+import { smallFile } from './build.ts';
+import { Local } from './local.ts';
+import { Temporary } from './temporary.ts';
 
 afterAll(closePool);
 

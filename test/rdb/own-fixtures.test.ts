@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { expect, test } from 'vitest';
-import { comparable } from '../differential/compare.js';
-import { OWN_FIXTURES } from './fixtures.js';
+import { comparable } from '../differential/compare.ts';
+import { OWN_FIXTURES } from './fixtures.ts';
 
 test.each(['redis-7.0', 'redis-8.8', 'valkey-9', 'redis-8.8-field-expiry', 'valkey-9-field-expiry'])(
   'a keyspace that has loaded %s replies as the server did',

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { checkRdb, rdbJson } from '../../dist/entries/rdb.js';
 import { rdbWork } from '../../dist/rdb/jobs.js';
 import { start } from '../../dist/rdb/pool.js';
-import { Temporary } from './temporary.js';
+import { Temporary } from './temporary.ts';
 
 const asModule = (source: string): string => `data:text/javascript,${encodeURIComponent(source)}`;
 

@@ -7,8 +7,8 @@ import { inspectRdb, rdbJson } from '../../dist/entries/rdb.js';
 import { native } from '../../dist/native/addon.js';
 import { closePool, loadFile } from '../../dist/rdb/index.js';
 import { openSource } from '../../dist/rdb/source.js';
-import { SeededRandom } from '../support/random.js';
-import { file, sealed, smallFile, stringKey, text } from './build.js';
+import { SeededRandom } from '../support/random.ts';
+import { file, sealed, smallFile, stringKey, text } from './build.ts';
 import {
   brokenFiles,
   brokenPayloads,
@@ -18,8 +18,8 @@ import {
   mayBeValid,
   OWN_FIXTURES,
   validFiles,
-} from './fixtures.js';
-import { Temporary } from './temporary.js';
+} from './fixtures.ts';
+import { Temporary } from './temporary.ts';
 
 afterAll(closePool);
 

@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { open } from 'holdfast';
 import { convertRdb, diffRdb } from 'holdfast/rdb';
 import { expect, test } from 'vitest';
-import { sealed, text } from './build.js';
-import { Temporary } from './temporary.js';
+import { sealed, text } from './build.ts';
+import { Temporary } from './temporary.ts';
 
 const PAYLOADS = {
   '8.6': `GgEQAAAAAAAAAAEAAAAAAAAAAR0dAAAACgABAQABAQGBZgIAAQIBAAEAAYF2AgQB/wEBAQEBAAABAgFnAQEBAQAA

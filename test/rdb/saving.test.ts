@@ -6,9 +6,9 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
 import { closePool, digest, loadFile, requests, saveFile } from '../../dist/rdb/index.js';
 import { threadsMax } from '../../dist/rdb/pool.js';
-import { SeededRandom } from '../support/random.js';
-import { FAR_MS, Local } from './local.js';
-import { Temporary } from './temporary.js';
+import { SeededRandom } from '../support/random.ts';
+import { FAR_MS, Local } from './local.ts';
+import { Temporary } from './temporary.ts';
 
 afterAll(closePool);
 

@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { buildFaultLibrary } from '../chaos/machines.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { buildFaultLibrary } from '../chaos/machines.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
 
 const SYNC_MS = 1_000;
 /** Saves 40 MiB, and prints the time until the last write to the file. */

@@ -2,9 +2,9 @@
 import { Keyspace, type ReplyValue } from 'holdfast';
 import { Redis } from 'ioredis';
 import { describe, expect, test } from 'vitest';
-import { SeededRandom } from '../support/random.js';
-import { REDIS_MISSING, redisVersion, startRedis } from '../support/redis.js';
-import { Temporary } from './temporary.js';
+import { SeededRandom } from '../support/random.ts';
+import { REDIS_MISSING, redisVersion, startRedis } from '../support/redis.ts';
+import { Temporary } from './temporary.ts';
 
 const KEYS = ['small', 'large', 'torn', 'empty'];
 

@@ -15,12 +15,12 @@ import {
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
 import { closePool, loadFile } from '../../dist/rdb/index.js';
-import { run } from '../cli/run-cli.js';
-import { startPrimary } from '../store/upstream/support.js';
-import { redisVersion } from '../support/redis.js';
-import { file, sealed, stringKey, text } from './build.js';
-import { OWN_FIXTURES } from './fixtures.js';
-import { Temporary } from './temporary.js';
+import { run } from '../cli/run-cli.ts';
+import { startPrimary } from '../store/upstream/support.ts';
+import { redisVersion } from '../support/redis.ts';
+import { file, sealed, stringKey, text } from './build.ts';
+import { OWN_FIXTURES } from './fixtures.ts';
+import { Temporary } from './temporary.ts';
 
 afterAll(closePool);
 

@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { beforeAll, expect, test, vi } from 'vitest';
 import { PROBLEM_NAMES, pageOf } from '../../dist/status/problems.js';
-import { ROOT } from '../support/markdown.js';
+import { ROOT } from '../support/markdown.ts';
 
 const OUT = join(ROOT, 'build', 'npm');
 const MAIN = join(OUT, 'holdfast');

@@ -3,8 +3,8 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { blocksOf, ROOT, readPages } from '../support/markdown.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { blocksOf, ROOT, readPages } from '../support/markdown.ts';
 
 const USER_PAGE = /README|^docs\/(start|deploy|guides|operations|reference)\//;
 /** The only section that may ask for a compiler. */

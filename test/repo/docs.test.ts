@@ -7,8 +7,8 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { has } from '../support/capabilities.js';
-import { type Block, blocksOf, makeProject, ROOT } from '../support/markdown.js';
+import { has } from '../support/capabilities.ts';
+import { type Block, blocksOf, makeProject, ROOT } from '../support/markdown.ts';
 
 const DOCS = join(ROOT, 'docs');
 const TIMEOUT_MS = 120_000;

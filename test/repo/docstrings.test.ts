@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
-import { makeProject, ROOT, typeErrorsOf } from '../support/markdown.js';
+import { makeProject, ROOT, typeErrorsOf } from '../support/markdown.ts';
 
 /** The names that an example can use without declaring them. */
 const PRELUDE = `

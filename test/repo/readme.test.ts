@@ -5,9 +5,9 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { afterAll, describe, expect, test } from 'vitest';
-import { program } from '../../src/cli/program.js';
-import { freeAddress } from '../support/cluster.js';
-import { blocksOf, fileName, makeProject, ROOT, readPages, typeErrorsOf } from '../support/markdown.js';
+import { program } from '../../src/cli/program.ts';
+import { freeAddress } from '../support/cluster.ts';
+import { blocksOf, fileName, makeProject, ROOT, readPages, typeErrorsOf } from '../support/markdown.ts';
 
 const PROGRAM_TIMEOUT_MS = 60_000;
 const DONE = 'the program has come to its end';

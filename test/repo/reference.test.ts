@@ -5,8 +5,8 @@ import { Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { program } from '../../dist/cli/program.js';
 import { native } from '../../dist/native/addon.js';
-import { ERROR_CODES } from '../support/error-codes.js';
-import { type Page, ROOT, readPages } from '../support/markdown.js';
+import { ERROR_CODES } from '../support/error-codes.ts';
+import { type Page, ROOT, readPages } from '../support/markdown.ts';
 
 const pages = readPages();
 const textOf = (path: string): string => pages.find((page) => page.path === path)?.text ?? '';

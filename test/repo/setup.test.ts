@@ -3,8 +3,8 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { ROOT } from '../support/markdown.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { ROOT } from '../support/markdown.ts';
 
 const LONG = { timeout: 60_000 };
 

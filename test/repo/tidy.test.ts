@@ -1,6 +1,6 @@
 /** Source rules that no linter checks. Each rule comes with an example that breaks it. */
 import { describe, expect, test } from 'vitest';
-import { catchAlls } from './tidy/handlers.js';
+import { catchAlls } from './tidy/handlers.ts';
 import {
   addonLoaders,
   folderCycles,
@@ -13,9 +13,9 @@ import {
   rustPlatformUses,
   unguardedExports,
   unreachable,
-} from './tidy/imports.js';
-import { CHOOSERS, partialModeImports } from './tidy/partial-imports.js';
-import { uncheckedSkips } from './tidy/skips.js';
+} from './tidy/imports.ts';
+import { CHOOSERS, partialModeImports } from './tidy/partial-imports.ts';
+import { uncheckedSkips } from './tidy/skips.ts';
 import {
   clockReads,
   handMadeWaits,
@@ -32,8 +32,8 @@ import {
   replaceableTimers,
   uncodedErrors,
   vagueCodes,
-} from './tidy/text.js';
-import { readTree, type SourceFile } from './tidy/tree.js';
+} from './tidy/text.ts';
+import { readTree, type SourceFile } from './tidy/tree.ts';
 
 interface Rule {
   readonly name: string;
@@ -89,28 +89,28 @@ const RULES: readonly Rule[] = [
     name: 'imports go down',
     check: importDirections,
     broken: [
-      file('src/raft/log.ts', "import { native } from '../native/addon.js';"),
+      file('src/raft/log.ts', "import { native } from '../native/addon.ts';"),
       file('src/raft/log.ts', "import { readFileSync } from 'node:fs';"),
-      file('src/commands/families/table.ts', "import type { Store } from '../../store/store.js';"),
-      file('src/store/store.ts', "const { main } = await import('../cli/main.js');"),
+      file('src/commands/families/table.ts', "import type { Store } from '../../store/store.ts';"),
+      file('src/store/store.ts', "const { main } = await import('../cli/main.ts');"),
       file('src/novelty/new.ts', ''),
     ],
     kept: [
-      file('src/raft/log.ts', "import type { Entry } from './types.js';"),
-      file('src/store/store.ts', "export { x } from '../engine/router.js';"),
+      file('src/raft/log.ts', "import type { Entry } from './types.ts';"),
+      file('src/store/store.ts', "export { x } from '../engine/router.ts';"),
     ],
   },
   {
     name: 'the code of the application and of the workers stays apart',
     check: importsAcrossThreads,
     broken: [
-      file('src/cluster/app/peer.ts', "import { Sockets } from '../worker/sockets.js';"),
-      file('src/cluster/worker/worker.ts', "import {\n  Peer,\n} from '../app/peer.js';"),
-      file('src/cluster/partial/app/borrow.ts', "import type { Sockets } from '../../worker/sockets.js';"),
+      file('src/cluster/app/peer.ts', "import { Sockets } from '../worker/sockets.ts';"),
+      file('src/cluster/worker/worker.ts', "import {\n  Peer,\n} from '../app/peer.ts';"),
+      file('src/cluster/partial/app/borrow.ts', "import type { Sockets } from '../../worker/sockets.ts';"),
     ],
     kept: [
-      file('src/cluster/app/peer.ts', "import { borrow } from '../partial/app/borrow.js';"),
-      file('src/cluster/worker/worker.ts', "import { Session } from '../shard/session.js';"),
+      file('src/cluster/app/peer.ts', "import { borrow } from '../partial/app/borrow.ts';"),
+      file('src/cluster/worker/worker.ts', "import { Session } from '../shard/session.ts';"),
     ],
   },
   {
@@ -118,30 +118,30 @@ const RULES: readonly Rule[] = [
     check: privateImports,
     broken: [
       file('examples/demo/main.ts', "export { native } from '../../dist/native/addon.js';"),
-      file('examples/demo/live/peer.ts', "import type { Store } from '../../../src/store/store.js';"),
+      file('examples/demo/live/peer.ts', "import type { Store } from '../../../src/store/store.ts';"),
       file('examples/apps/shop.js', "const { open } = await import('../../dist/index.js');"),
       file('examples/service/config.cjs', 'require("../../dist/index.cjs");'),
-      file('examples/demo/page/main.tsx', "import { codeOf } from '../../../src/base/kinds.js';"),
+      file('examples/demo/page/main.tsx', "import { codeOf } from '../../../src/base/kinds.ts';"),
     ],
     kept: [
       file('examples/demo/live/server.ts', "import { consoleHandler } from 'holdfast/console';"),
-      file('examples/demo/live/peer.ts', "import { codeOf } from '../failure.js';"),
-      file('examples/demo/page/main.tsx', "import { App } from '../../../src/console/page/shell/app.js';"),
+      file('examples/demo/live/peer.ts', "import { codeOf } from '../failure.ts';"),
+      file('examples/demo/page/main.tsx', "import { App } from '../../../src/console/page/shell/app.tsx';"),
     ],
   },
   {
     name: 'the default path does not import the code for partial replication',
     check: partialModeImports,
     broken: [
-      file('src/cluster/app/peer.ts', "import { SaveJob } from '../partial-protocol.js';"),
-      file('src/cluster/protocol.ts', "import { OWN_ROWS } from './partial/vote-rules.js';"),
-      file('src/store/store.ts', "import type { Borrower } from './cluster/partial/app/borrow.js';"),
-      file('src/cli/status.ts', "const { Moves } = await import('../cluster/partial/moves.js');"),
+      file('src/cluster/app/peer.ts', "import { SaveJob } from '../partial-protocol.ts';"),
+      file('src/cluster/protocol.ts', "import { OWN_ROWS } from './partial/vote-rules.ts';"),
+      file('src/store/store.ts', "import type { Borrower } from './cluster/partial/app/borrow.ts';"),
+      file('src/cli/status.ts', "const { Moves } = await import('../cluster/partial/moves.ts');"),
     ],
     kept: [
-      file('src/store/open/open.ts', "await import('../cluster/partial/app/partial-engine.js');"),
-      file('src/cli/status.ts', "import { moveText } from '../status/partial.js';"),
-      file('src/cluster/protocol.ts', "import type { PartialModeNotice } from './partial-protocol.js';"),
+      file('src/store/open/open.ts', "await import('../cluster/partial/app/partial-engine.ts');"),
+      file('src/cli/status.ts', "import { moveText } from '../status/partial.ts';"),
+      file('src/cluster/protocol.ts', "import type { PartialModeNotice } from './partial-protocol.ts';"),
     ],
   },
   {
@@ -293,7 +293,7 @@ const RULES: readonly Rule[] = [
     ],
     kept: [
       file('src/platform/system.ts', "process.platform === 'win32'"),
-      file('src/disk/new.ts', "import { renameSync } from '../platform/files.js';\nthis.#platform.clock;"),
+      file('src/disk/new.ts', "import { renameSync } from '../platform/files.ts';\nthis.#platform.clock;"),
     ],
   },
   {
@@ -330,7 +330,7 @@ const RULES: readonly Rule[] = [
     name: 'a test uses either the sources or the build',
     check: mixedBuilds,
     broken: ['../dist/b.js', 'holdfast', 'holdfast/rdb'].map((build) =>
-      file('test/a.test.ts', `import { a } from '../src/a.js';\nimport { b } from '${build}';`),
+      file('test/a.test.ts', `import { a } from '../src/a.ts';\nimport { b } from '${build}';`),
     ),
     kept: [
       file('test/a.test.ts', "import type { A } from '../src/a.js';\nimport { b } from '../dist/b.js';"),
@@ -358,7 +358,7 @@ const RULES: readonly Rule[] = [
     name: 'nothing names a machine',
     check: machinePaths,
     broken: [file('src/store/store.ts', "const dir = '/home/ann/data';"), file('README.md', 'see /root/x')],
-    kept: [file('src/store/store.ts', "import x from './work/home.js'; // https://example.org/home/page")],
+    kept: [file('src/store/store.ts', "import x from './work/home.ts'; // https://example.org/home/page")],
   },
   {
     name: 'nothing names a folder beside the checkout',
@@ -420,15 +420,15 @@ describe('no folders import each other', () => {
 
   test('is noticed when it is broken, also by a type or by way of a third folder', () => {
     const open = [
-      file('src/resp-server/client.ts', "import type { User } from './acl/rules.js';"),
-      file('src/resp-server/acl/rules.ts', "import { GEO } from '../reference/groups/geo.js';"),
-      file('src/resp-server/reference/groups/geo.ts', "import { entry } from '../entry.js';"),
+      file('src/resp-server/client.ts', "import type { User } from './acl/rules.ts';"),
+      file('src/resp-server/acl/rules.ts', "import { GEO } from '../reference/groups/geo.ts';"),
+      file('src/resp-server/reference/groups/geo.ts', "import { entry } from '../entry.ts';"),
     ];
     expect(folderCycles(open)).toEqual([]);
     const closedBy = (text: string) =>
       folderCycles([...open, file('src/resp-server/reference/catalog.ts', text)]);
-    expect(closedBy("import type { Run } from '../command.js';")).toHaveLength(3);
-    expect(closedBy("export { GEO } from './groups/geo.js';")).toHaveLength(2);
+    expect(closedBy("import type { Run } from '../command.ts';")).toHaveLength(3);
+    expect(closedBy("export { GEO } from './groups/geo.ts';")).toHaveLength(2);
   });
 });
 
@@ -439,7 +439,7 @@ describe('everything is in use', () => {
 
   test('is noticed when it is broken', () => {
     const files = [
-      file('src/index.ts', "export { a } from './a.js';"),
+      file('src/index.ts', "export { a } from './a.ts';"),
       file('src/a.ts', "new Worker(new URL('./worker.js', import.meta.url))"),
       file('src/worker.ts', ''),
       file('src/forgotten.ts', ''),

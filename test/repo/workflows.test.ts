@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { has } from '../support/capabilities.js';
-import { ROOT } from '../support/markdown.js';
+import { has } from '../support/capabilities.ts';
+import { ROOT } from '../support/markdown.ts';
 
 const FOLDER = join(ROOT, '.github', 'workflows');
 const read = (name: string) => readFileSync(join(FOLDER, name), 'utf8');

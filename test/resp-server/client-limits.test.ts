@@ -7,11 +7,11 @@ import type { OpenOptions, RespOptions, Store, StoreEvents } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { RequestParser } from '../../dist/resp/codec/request-parser.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { IS_LONG, repetitions } from '../support/effort.js';
-import { storeWith } from './acl/support.js';
-import { ask, infoOf } from './ask.js';
-import { RawClient, request } from './raw-client.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { IS_LONG, repetitions } from '../support/effort.ts';
+import { storeWith } from './acl/support.ts';
+import { ask, infoOf } from './ask.ts';
+import { RawClient, request } from './raw-client.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

@@ -4,10 +4,10 @@ import { promisify } from 'node:util';
 import { open, type Store } from 'holdfast';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { has } from '../support/capabilities.js';
-import { TestCluster } from '../support/cluster.js';
-import { variants } from '../support/effort.js';
-import { RawClient, request } from './raw-client.js';
+import { has } from '../support/capabilities.ts';
+import { TestCluster } from '../support/cluster.ts';
+import { variants } from '../support/effort.ts';
+import { RawClient, request } from './raw-client.ts';
 
 const resp = { port: 0 };
 const run = promisify(execFile);

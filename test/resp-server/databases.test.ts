@@ -5,9 +5,9 @@ import { restoreRdb } from 'holdfast/rdb';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { loadFile } from '../../dist/rdb/index.js';
-import { TestCluster, temporaryDirectory } from '../support/cluster.js';
-import { redisVersion, startRedis } from '../support/redis.js';
-import { repliesOf } from './raw-client.js';
+import { TestCluster, temporaryDirectory } from '../support/cluster.ts';
+import { redisVersion, startRedis } from '../support/redis.ts';
+import { repliesOf } from './raw-client.ts';
 
 const resp = { port: 0 };
 

@@ -8,9 +8,9 @@ import fc from 'fast-check';
 import { open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { expect, test } from 'vitest';
-import { freePeers } from '../support/cluster.js';
-import { repetitions } from '../support/effort.js';
-import { request } from './raw-client.js';
+import { freePeers } from '../support/cluster.ts';
+import { repetitions } from '../support/effort.ts';
+import { request } from './raw-client.ts';
 
 const RUNS = Number(process.env.HOLDFAST_FUZZ_RUNS ?? repetitions(40, 100));
 

@@ -7,8 +7,8 @@ import { Redis } from 'ioredis';
 import oldest from 'ioredis-oldest';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { limits } from '../../dist/base/limits.js';
-import { TestCluster } from '../support/cluster.js';
-import { RawClient } from './raw-client.js';
+import { TestCluster } from '../support/cluster.ts';
+import { RawClient } from './raw-client.ts';
 
 const CLIENTS = {
   5: (store: Store) => new oldest.default(redisOptions(store)) as unknown as Redis,

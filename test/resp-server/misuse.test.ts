@@ -3,11 +3,11 @@ import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';
 import { native } from '../../dist/native/addon.js';
-import { readTree } from '../repo/tidy/tree.js';
-import { has } from '../support/capabilities.js';
-import { clientOf, portOf, storeWith } from './acl/support.js';
-import { ask, infoOf } from './ask.js';
-import { RawClient, repliesOf } from './raw-client.js';
+import { readTree } from '../repo/tidy/tree.ts';
+import { has } from '../support/capabilities.ts';
+import { clientOf, portOf, storeWith } from './acl/support.ts';
+import { ask, infoOf } from './ask.ts';
+import { RawClient, repliesOf } from './raw-client.ts';
 
 vi.setConfig({ testTimeout: 30_000 });
 

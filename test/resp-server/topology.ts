@@ -2,8 +2,8 @@
 import type { Store } from 'holdfast';
 import { Redis, type RedisOptions } from 'ioredis';
 import { expect, onTestFinished, vi } from 'vitest';
-import { type ClusterOptions, TestCluster } from '../support/cluster.js';
-import { PATIENT, portsKnown } from '../support/discovery.js';
+import { type ClusterOptions, TestCluster } from '../support/cluster.ts';
+import { PATIENT, portsKnown } from '../support/discovery.ts';
 
 type Peers = Pick<TestCluster, 'stores'>;
 

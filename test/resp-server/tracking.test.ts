@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test } from 'vitest';
-import { PATIENT } from '../commands/feeds/support.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { RawClient } from './raw-client.js';
+import { PATIENT } from '../commands/feeds/support.ts';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { RawClient } from './raw-client.ts';
 
 test('invalidations are redirected to a client of the other thread, until it leaves', async () => {
   await using store = await open({ resp: { port: 0 } });

@@ -3,9 +3,9 @@ import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import type { Redis } from 'ioredis';
 import { beforeAll, expect, test, vi } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.js';
-import { ask, infoOf } from './ask.js';
-import { RawClient, request } from './raw-client.js';
+import { temporaryDirectory } from '../support/cluster.ts';
+import { ask, infoOf } from './ask.ts';
+import { RawClient, request } from './raw-client.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 const PATIENT = { timeout: 30_000 };

@@ -1,7 +1,7 @@
 /** The splitter finds the same replies in whatever pieces they arrive. */
 import { expect, test } from 'vitest';
-import { ReplySplitter } from '../../src/resp/codec/reply-splitter.js';
-import { SeededRandom } from '../support/random.js';
+import { ReplySplitter } from '../../src/resp/codec/reply-splitter.ts';
+import { SeededRandom } from '../support/random.ts';
 
 const REPLIES = [
   '+OK\r\n',

@@ -1,7 +1,7 @@
 /** The parser of requests: the same requests whatever the pieces are that they come in, and Redis's errors for what is none. */
 import { expect, test } from 'vitest';
-import { RequestParser } from '../../src/resp/codec/request-parser.js';
-import { SeededRandom } from '../support/random.js';
+import { RequestParser } from '../../src/resp/codec/request-parser.ts';
+import { SeededRandom } from '../support/random.ts';
 
 const BULKS = [
   '*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\na\r\nb\0\r\n',

@@ -2,11 +2,11 @@
  * What the disk thread and the apply threads of one process do with lent logs (rules G11 and G13), in virtual time.
  * They wake only when `native/src/log/loan.rs` would wake them, so that a lost wake-up is not hidden.
  */
-import type { NativeLaneSocket, NativeLogs } from '../../src/native/addon-log.js';
-import { Field } from '../../src/raft/native-log.js';
-import { LoanChecker } from './checkers/loans.js';
-import type { Loans } from './loans.js';
-import type { Process } from './process.js';
+import type { NativeLaneSocket, NativeLogs } from '../../src/native/addon-log.ts';
+import { Field } from '../../src/raft/native-log.ts';
+import { LoanChecker } from './checkers/loans.ts';
+import type { Loans } from './loans.ts';
+import type { Process } from './process.ts';
 
 /** An entry that a borrower has started. */
 interface Execution {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { BREAKS, type Break } from './breaks.js';
-import { type Report, runSchedule } from './schedule.js';
-import { UNTIMED } from './search.js';
+import { BREAKS, type Break } from './breaks.ts';
+import { type Report, runSchedule } from './schedule.ts';
+import { UNTIMED } from './search.ts';
 
 /** The intact protocol meets faults for this much longer than the broken one has lasted. */
 const MARGIN_MS = 300;

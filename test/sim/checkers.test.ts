@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Elections } from './checkers/elections.js';
-import { ListHistory, linearizable, type Push, type Read } from './checkers/lists.js';
-import { Logs } from './checkers/logs.js';
+import { Elections } from './checkers/elections.ts';
+import { ListHistory, linearizable, type Push, type Read } from './checkers/lists.ts';
+import { Logs } from './checkers/logs.ts';
 
 const push = (start: number, end: number): Push => ({
   element: '',

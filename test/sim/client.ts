@@ -1,12 +1,12 @@
-import { HoldfastError } from '../../src/base/errors.js';
-import { limits } from '../../src/base/limits.js';
-import { decodeText } from '../../src/cluster/app/client.js';
-import { partialModeClientOf } from '../../src/cluster/partial/app/read-path.js';
-import { check } from './checkers/violation.js';
-import type { Peer } from './peer.js';
-import type { Process } from './process.js';
-import { generationIn, keyIn } from './recoveries.js';
-import type { World } from './world.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import { limits } from '../../src/base/limits.ts';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import { partialModeClientOf } from '../../src/cluster/partial/app/read-path.ts';
+import { check } from './checkers/violation.ts';
+import type { Peer } from './peer.ts';
+import type { Process } from './process.ts';
+import { generationIn, keyIn } from './recoveries.ts';
+import type { World } from './world.ts';
 
 /** A caller in one process, with several calls at a time. It ends with the process. */
 export class Client {

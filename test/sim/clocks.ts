@@ -1,4 +1,4 @@
-import type { Random } from './random.js';
+import type { Random } from './random.ts';
 
 /** The wall clock at the start of a schedule, Unix milliseconds. */
 const WALL_MS = 1_700_000_000_000;

@@ -1,15 +1,15 @@
 /** Deliberate defects in the rules of commit pages (F9 and F10). */
 
-import { CommitPageDriver } from '../../src/cluster/shard/commit-page-driver.js';
-import { ReadLeaseDriver } from '../../src/cluster/shard/read-lease-driver.js';
-import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
-import { native } from '../../src/native/addon.js';
-import { Raft } from '../../src/raft/raft.js';
-import { RELIABLE_PAGES } from './commit-pages.js';
-import { type Defect, during, replace, replaceGetter, together } from './defect.js';
-import { SCENARIOS } from './scenarios.js';
-import { VirtualStateMachine } from './state-machine.js';
-import { switchOn } from './switches.js';
+import { CommitPageDriver } from '../../src/cluster/shard/commit-page-driver.ts';
+import { ReadLeaseDriver } from '../../src/cluster/shard/read-lease-driver.ts';
+import { ShardDriver } from '../../src/cluster/shard/shard-driver.ts';
+import { native } from '../../src/native/addon.ts';
+import { Raft } from '../../src/raft/raft.ts';
+import { RELIABLE_PAGES } from './commit-pages.ts';
+import { type Defect, during, replace, replaceGetter, together } from './defect.ts';
+import { SCENARIOS } from './scenarios.ts';
+import { VirtualStateMachine } from './state-machine.ts';
+import { switchOn } from './switches.ts';
 
 const SINGLE = {
   flavour: 'sharedDirectory',

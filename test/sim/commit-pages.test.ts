@@ -1,14 +1,14 @@
 /** Shows that simulated standbys really read through commit pages (rules F9 to F12). */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { decodeText } from '../../src/cluster/app/client.js';
-import { CommitPageDriver } from '../../src/cluster/shard/commit-page-driver.js';
-import { RELIABLE_PAGES } from './commit-pages.js';
-import type { Process } from './process.js';
-import { runSchedule } from './schedule.js';
-import { explain, repeatable, UNTIMED } from './search.js';
-import type { Sharing } from './sharing.js';
-import { FAULTLESS, Stage } from './stage.js';
-import { World } from './world.js';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import { CommitPageDriver } from '../../src/cluster/shard/commit-page-driver.ts';
+import { RELIABLE_PAGES } from './commit-pages.ts';
+import type { Process } from './process.ts';
+import { runSchedule } from './schedule.ts';
+import { explain, repeatable, UNTIMED } from './search.ts';
+import type { Sharing } from './sharing.ts';
+import { FAULTLESS, Stage } from './stage.ts';
+import { World } from './world.ts';
 
 /** Opens a sole voter with two standbys that keep reading, and waits until both have attached. */
 async function attached() {

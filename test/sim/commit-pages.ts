@@ -1,14 +1,14 @@
 /** The commit pages of a schedule, and the socket over which standbys ask for them (rules F9 to F12). */
-import { HoldfastError } from '../../src/base/errors.js';
-import type { PageOffer } from '../../src/cluster/sharing/commit-pages.js';
-import type { NativeCommitPages, PageRequest } from '../../src/native/addon-read-lease.js';
-import { check } from './checkers/violation.js';
-import type { Clocks } from './clocks.js';
-import type { LaneEnd } from './loans.js';
-import type { Peer } from './peer.js';
-import type { Process } from './process.js';
-import type { Random } from './random.js';
-import type { World } from './world.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import type { PageOffer } from '../../src/cluster/sharing/commit-pages.ts';
+import type { NativeCommitPages, PageRequest } from '../../src/native/addon-read-lease.ts';
+import { check } from './checkers/violation.ts';
+import type { Clocks } from './clocks.ts';
+import type { LaneEnd } from './loans.ts';
+import type { Peer } from './peer.ts';
+import type { Process } from './process.ts';
+import type { Random } from './random.ts';
+import type { World } from './world.ts';
 
 /** How the standbys of a schedule use commit pages. */
 export interface PageSwarm {

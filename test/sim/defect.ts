@@ -1,15 +1,15 @@
-import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
-import { StateMachine } from '../../src/cluster/shard/state-machine.js';
-import { encodeMessage } from '../../src/net/codec/message-codec.js';
-import { Log } from '../../src/raft/log.js';
-import type { Raft } from '../../src/raft/raft.js';
-import { Rules } from '../../src/raft/rules.js';
-import type { Milliseconds } from '../../src/raft/types.js';
-import { type FullMessage, packMessage, unpackMessage } from '../support/log-messages.js';
-import type { Flavour } from './flavours.js';
-import { Process } from './process.js';
-import type { Scenario } from './stage.js';
-import type { Swarm } from './swarm.js';
+import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.ts';
+import { StateMachine } from '../../src/cluster/shard/state-machine.ts';
+import { encodeMessage } from '../../src/net/codec/message-codec.ts';
+import { Log } from '../../src/raft/log.ts';
+import type { Raft } from '../../src/raft/raft.ts';
+import { Rules } from '../../src/raft/rules.ts';
+import type { Milliseconds } from '../../src/raft/types.ts';
+import { type FullMessage, packMessage, unpackMessage } from '../support/log-messages.ts';
+import type { Flavour } from './flavours.ts';
+import { Process } from './process.ts';
+import type { Scenario } from './stage.ts';
+import type { Swarm } from './swarm.ts';
 
 /** A defect that is built in on purpose. The simulator must find it. */
 export interface Defect {

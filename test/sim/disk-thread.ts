@@ -4,14 +4,14 @@ import {
   type DiskThreadOptions,
   type LogWriter,
   type Running,
-} from '../../src/disk/disk-thread.js';
-import { native } from '../../src/native/addon.js';
-import type { NativeDisk, TestDevice } from '../../src/native/addon-disk.js';
-import { check } from './checkers/violation.js';
-import type { Disk } from './disk.js';
-import type { DurableLog } from './durable-log.js';
-import type { Peer } from './peer.js';
-import type { Process } from './process.js';
+} from '../../src/disk/disk-thread.ts';
+import { native } from '../../src/native/addon.ts';
+import type { NativeDisk, TestDevice } from '../../src/native/addon-disk.ts';
+import { check } from './checkers/violation.ts';
+import type { Disk } from './disk.ts';
+import type { DurableLog } from './durable-log.ts';
+import type { Peer } from './peer.ts';
+import type { Process } from './process.ts';
 
 const READ_MS = 0.05;
 /** With `everysec`, segments are so small that crashes often meet an unsynced rollover. */

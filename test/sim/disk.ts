@@ -11,11 +11,11 @@ import {
 } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
-import { shardDirectory } from '../../src/disk/identity.js';
-import { DurableLog } from './durable-log.js';
-import type { Process } from './process.js';
-import type { Random } from './random.js';
-import type { World } from './world.js';
+import { shardDirectory } from '../../src/disk/identity.ts';
+import { DurableLog } from './durable-log.ts';
+import type { Process } from './process.ts';
+import type { Random } from './random.ts';
+import type { World } from './world.ts';
 
 /** A write that is not synced, and what the file contained there before. */
 interface Write {

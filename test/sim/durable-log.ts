@@ -1,7 +1,7 @@
-import type { LogContent } from '../../src/disk/log-content.js';
-import type { EntryId, HardState, LogIndex, Term } from '../../src/raft/types.js';
-import { recordsOf, type WrittenRecord } from '../support/devices.js';
-import { check } from './checkers/violation.js';
+import type { LogContent } from '../../src/disk/log-content.ts';
+import type { EntryId, HardState, LogIndex, Term } from '../../src/raft/types.ts';
+import { recordsOf, type WrittenRecord } from '../support/devices.ts';
+import { check } from './checkers/violation.ts';
 
 /** What the log of one shard holds on a disk, for the checkers. Writes count after {@link synced}. */
 export class DurableLog {

@@ -1,11 +1,11 @@
-import { HoldfastError } from '../../src/base/errors.js';
-import type { MemberRequest } from '../../src/engine/member-requests.js';
-import type { MemberId } from '../../src/raft/types.js';
-import { type Death, DISK_TROUBLES } from './disk.js';
-import type { Peer } from './peer.js';
-import type { Random } from './random.js';
-import { FAULTS, type FaultKind } from './swarm.js';
-import type { World } from './world.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import type { MemberRequest } from '../../src/engine/member-requests.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import { type Death, DISK_TROUBLES } from './disk.ts';
+import type { Peer } from './peer.ts';
+import type { Random } from './random.ts';
+import { FAULTS, type FaultKind } from './swarm.ts';
+import type { World } from './world.ts';
 
 /** What goes wrong, and when. */
 export class Faults {

@@ -1,21 +1,21 @@
 /** Every kind of schedule, and how often a search draws it. A seed and a flavour determine a schedule. */
-import { backups } from './archive/swarm.js';
-import * as events from './events/flavours.js';
-import { harmlessFaults } from './harmless.js';
-import * as lists from './lists/swarm.js';
-import { withLoans } from './loans.js';
-import * as partial from './partial-swarm.js';
-import { Random } from './random.js';
-import { replayingFollower } from './replays.js';
+import { backups } from './archive/swarm.ts';
+import * as events from './events/flavours.ts';
+import { harmlessFaults } from './harmless.ts';
+import * as lists from './lists/swarm.ts';
+import { withLoans } from './loans.ts';
+import * as partial from './partial-swarm.ts';
+import { Random } from './random.ts';
+import { replayingFollower } from './replays.ts';
 import {
   busySharedDirectory,
   growingSharedDirectory,
   idleSharedDirectory,
   sharedDirectory,
-} from './sharing.js';
-import { slowNetwork } from './slow-network.js';
-import type { Swarm } from './swarm.js';
-import * as core from './swarm.js';
+} from './sharing.ts';
+import { slowNetwork } from './slow-network.ts';
+import type { Swarm } from './swarm.ts';
+import * as core from './swarm.ts';
 
 interface Row {
   /** The flavour's line in `--help`. */

@@ -1,9 +1,9 @@
 /** Schedules with default timers in which no fault justifies an election. */
-import { TIMERS } from '../../src/raft/limits.js';
-import { check } from './checkers/violation.js';
-import type { Random } from './random.js';
-import type { Swarm } from './swarm.js';
-import type { World } from './world.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { check } from './checkers/violation.ts';
+import type { Random } from './random.ts';
+import type { Swarm } from './swarm.ts';
+import type { World } from './world.ts';
 
 const FAULTS = 20;
 /** With the time since the last heartbeat and the drift of clocks, this is just below the election timeout. */

@@ -1,9 +1,9 @@
 /** The short simulation in `npm test`: random faults, with every invariant checked. */
 import { describe, expect, it } from 'vitest';
-import { repetitions } from '../support/effort.js';
-import { FLAVOUR_NAMES, type Flavour, flavourOf } from './flavours.js';
-import { runSchedule } from './schedule.js';
-import { explain, UNTIMED } from './search.js';
+import { repetitions } from '../support/effort.ts';
+import { FLAVOUR_NAMES, type Flavour, flavourOf } from './flavours.ts';
+import { runSchedule } from './schedule.ts';
+import { explain, UNTIMED } from './search.ts';
 
 /** The flavours of the known seeds that are not `randomFaults`. Pinned, so that new weights leave their schedules alone. */
 const PINNED: Readonly<Record<number, Flavour>> = {

@@ -5,12 +5,12 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { HoldfastError } from '../../src/base/errors.js';
-import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
-import { check } from './checkers/violation.js';
-import type { Peer } from './peer.js';
-import type { Process } from './process.js';
-import type { World } from './world.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.ts';
+import { check } from './checkers/violation.ts';
+import type { Peer } from './peer.ts';
+import type { Process } from './process.ts';
+import type { World } from './world.ts';
 
 /**
  * `memory`: no process has a directory. `keptDirectories`: each directory returns some time after its process has closed.

@@ -1,15 +1,15 @@
 /** Deliberate defects in the steps of a peer's lifecycle. `sharing-breaks.ts` has those in what a promotion stores. */
 
-import { Threads } from '../../src/cluster/app/threads.js';
-import { KEYS_DROPPED } from '../../src/cluster/protocol.js';
-import { DirectoryAccess } from '../../src/cluster/sharing/directory-access.js';
-import { Standby } from '../../src/cluster/sharing/standby.js';
-import { PeerWorker } from '../../src/cluster/worker/peer-worker.js';
-import { ShardSet } from '../../src/cluster/worker/shard-set.js';
-import { DiskThread } from '../../src/disk/disk-thread.js';
-import { type Defect, replace } from './defect.js';
-import { IDENTITY_SCENARIOS } from './lists/identity.js';
-import { SCENARIOS } from './scenarios.js';
+import { Threads } from '../../src/cluster/app/threads.ts';
+import { KEYS_DROPPED } from '../../src/cluster/protocol.ts';
+import { DirectoryAccess } from '../../src/cluster/sharing/directory-access.ts';
+import { Standby } from '../../src/cluster/sharing/standby.ts';
+import { PeerWorker } from '../../src/cluster/worker/peer-worker.ts';
+import { ShardSet } from '../../src/cluster/worker/shard-set.ts';
+import { DiskThread } from '../../src/disk/disk-thread.ts';
+import { type Defect, replace } from './defect.ts';
+import { IDENTITY_SCENARIOS } from './lists/identity.ts';
+import { SCENARIOS } from './scenarios.ts';
 
 const SHARED = { flavour: 'sharedDirectory', swarm: { peers: 1 } } as const;
 

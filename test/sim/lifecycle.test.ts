@@ -1,12 +1,12 @@
 /** The transitions of a peer that random schedules rarely reach. */
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Closing } from '../../src/cluster/app/closing.js';
-import type { Process } from './process.js';
-import { UNTIMED } from './search.js';
-import type { Sharing } from './sharing.js';
-import { FAULTLESS } from './stage.js';
-import { World } from './world.js';
+import { Closing } from '../../src/cluster/app/closing.ts';
+import type { Process } from './process.ts';
+import { UNTIMED } from './search.ts';
+import type { Sharing } from './sharing.ts';
+import { FAULTLESS } from './stage.ts';
+import { World } from './world.ts';
 
 /** Opens a single store. */
 async function opened() {

@@ -1,17 +1,17 @@
 /** The connections of one process, in place of the `Link` with its sockets. The `Network` carries their frames. */
 
-import { HoldfastError } from '../../src/base/errors.js';
-import { limits } from '../../src/base/limits.js';
-import type { PeerLinks } from '../../src/cluster/worker/platform.js';
-import { type FrameKind, frameHeaderBytes, shardOfFrame, splitFrames } from '../../src/net/codec/frame.js';
-import { type Hello, zeroId } from '../../src/net/handshake.js';
-import type { LinkOptions } from '../../src/net/link.js';
-import { type LinkTarget, leadsTo } from '../../src/net/link-targets.js';
-import type { PeerConnection } from '../../src/net/peer-link.js';
-import type { Heartbeat, HeartbeatReply, MemberId } from '../../src/raft/types.js';
-import { check } from './checkers/violation.js';
-import type { Process } from './process.js';
-import type { World } from './world.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import { limits } from '../../src/base/limits.ts';
+import type { PeerLinks } from '../../src/cluster/worker/platform.ts';
+import { type FrameKind, frameHeaderBytes, shardOfFrame, splitFrames } from '../../src/net/codec/frame.ts';
+import { type Hello, zeroId } from '../../src/net/handshake.ts';
+import type { LinkOptions } from '../../src/net/link.ts';
+import { type LinkTarget, leadsTo } from '../../src/net/link-targets.ts';
+import type { PeerConnection } from '../../src/net/peer-link.ts';
+import type { Heartbeat, HeartbeatReply, MemberId } from '../../src/raft/types.ts';
+import { check } from './checkers/violation.ts';
+import type { Process } from './process.ts';
+import type { World } from './world.ts';
 
 /** The network, as one process sees it. */
 export interface Routes {

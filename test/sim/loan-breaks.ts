@@ -1,16 +1,16 @@
 /** Deliberate defects in the rules of loans and lanes (G11 to G13). */
 
-import { Alarm } from '../../src/cluster/shard/alarm.js';
-import { LongEntries } from '../../src/cluster/shard/long-entries.js';
-import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
-import { Lanes } from '../../src/cluster/sharing/lanes.js';
-import { Loan } from '../../src/cluster/worker/loan.js';
-import { LogDriver } from '../../src/cluster/worker/log-driver.js';
-import { Log } from '../../src/raft/log.js';
-import { type Defect, during, replace, replaceGetter } from './defect.js';
-import { RELIABLE_LOANS } from './loans.js';
-import { SCENARIOS } from './scenarios.js';
-import { switchOn } from './switches.js';
+import { Alarm } from '../../src/cluster/shard/alarm.ts';
+import { LongEntries } from '../../src/cluster/shard/long-entries.ts';
+import { ShardDriver } from '../../src/cluster/shard/shard-driver.ts';
+import { Lanes } from '../../src/cluster/sharing/lanes.ts';
+import { Loan } from '../../src/cluster/worker/loan.ts';
+import { LogDriver } from '../../src/cluster/worker/log-driver.ts';
+import { Log } from '../../src/raft/log.ts';
+import { type Defect, during, replace, replaceGetter } from './defect.ts';
+import { RELIABLE_LOANS } from './loans.ts';
+import { SCENARIOS } from './scenarios.ts';
+import { switchOn } from './switches.ts';
 
 const INTERRUPTED = {
   flavour: 'busySharedDirectory',

@@ -1,14 +1,14 @@
 /** Shows that simulated borrowers really advance the logs, and that frames really cross lanes (rules G11 to G13). */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { decodeText } from '../../src/cluster/app/client.js';
-import { RELIABLE_PAGES } from './commit-pages.js';
-import { type LoanSwarm, type Loans, RELIABLE_LOANS } from './loans.js';
-import type { Process } from './process.js';
-import { runSchedule } from './schedule.js';
-import { explain, repeatable, UNTIMED } from './search.js';
-import type { Sharing } from './sharing.js';
-import { FAULTLESS, SILENT_READERS, Stage } from './stage.js';
-import { World } from './world.js';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import { RELIABLE_PAGES } from './commit-pages.ts';
+import { type LoanSwarm, type Loans, RELIABLE_LOANS } from './loans.ts';
+import type { Process } from './process.ts';
+import { runSchedule } from './schedule.ts';
+import { explain, repeatable, UNTIMED } from './search.ts';
+import type { Sharing } from './sharing.ts';
+import { FAULTLESS, SILENT_READERS, Stage } from './stage.ts';
+import { World } from './world.ts';
 
 const WRITES = 50;
 

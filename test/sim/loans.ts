@@ -1,12 +1,12 @@
 /** The loans and lanes of a schedule (rules G11 to G13). `borrowers.ts` has the native threads of each process. */
-import { HoldfastError } from '../../src/base/errors.js';
-import { native } from '../../src/native/addon.js';
-import type { NativeLaneSocket } from '../../src/native/addon-log.js';
-import { Borrowers } from './borrowers.js';
-import type { Process } from './process.js';
-import { Random } from './random.js';
-import type { Swarm } from './swarm.js';
-import type { World } from './world.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import { native } from '../../src/native/addon.ts';
+import type { NativeLaneSocket } from '../../src/native/addon-log.ts';
+import { Borrowers } from './borrowers.ts';
+import type { Process } from './process.ts';
+import { Random } from './random.ts';
+import type { Swarm } from './swarm.ts';
+import type { World } from './world.ts';
 
 /** How the processes of a schedule lend their logs, and what happens to their lanes. */
 export interface LoanSwarm {

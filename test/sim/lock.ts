@@ -1,7 +1,7 @@
-import type { Lock } from '../../src/disk/directory-lock.js';
-import { check } from './checkers/violation.js';
-import type { Disk } from './disk.js';
-import type { Process } from './process.js';
+import type { Lock } from '../../src/disk/directory-lock.ts';
+import { check } from './checkers/violation.ts';
+import type { Disk } from './disk.ts';
+import type { Process } from './process.ts';
 
 /** One process's handle on the lock of a directory. */
 export class VirtualLock implements Lock {

@@ -1,22 +1,22 @@
 /** Deliberate defects in the rules of the native log, and in what the Raft core and that log tell each other. */
-import { DiskLog } from '../../src/cluster/shard/log-storage.js';
-import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
-import { LogDriver } from '../../src/cluster/worker/log-driver.js';
-import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.js';
-import { FrameKind } from '../../src/net/codec/frame.js';
-import { Core } from '../../src/raft/core.js';
-import { VoterLease } from '../../src/raft/lease.js';
-import { Log } from '../../src/raft/log.js';
-import { Condition, Field } from '../../src/raft/native-log.js';
-import { quorumValue } from '../../src/raft/quorum.js';
-import { Rules } from '../../src/raft/rules.js';
-import type { MemberId } from '../../src/raft/types.js';
-import { encodeControl } from '../support/payloads.js';
-import { type Defect, eachLog, replace, replaceGetter, rules, together, withoutCondition } from './defect.js';
-import { VirtualDiskThread } from './disk-thread.js';
-import { SCENARIOS } from './scenarios.js';
-import { only } from './swarm.js';
-import { switchOn } from './switches.js';
+import { DiskLog } from '../../src/cluster/shard/log-storage.ts';
+import { ShardDriver } from '../../src/cluster/shard/shard-driver.ts';
+import { LogDriver } from '../../src/cluster/worker/log-driver.ts';
+import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.ts';
+import { FrameKind } from '../../src/net/codec/frame.ts';
+import { Core } from '../../src/raft/core.ts';
+import { VoterLease } from '../../src/raft/lease.ts';
+import { Log } from '../../src/raft/log.ts';
+import { Condition, Field } from '../../src/raft/native-log.ts';
+import { quorumValue } from '../../src/raft/quorum.ts';
+import { Rules } from '../../src/raft/rules.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import { encodeControl } from '../support/payloads.ts';
+import { type Defect, eachLog, replace, replaceGetter, rules, together, withoutCondition } from './defect.ts';
+import { VirtualDiskThread } from './disk-thread.ts';
+import { SCENARIOS } from './scenarios.ts';
+import { only } from './swarm.ts';
+import { switchOn } from './switches.ts';
 
 /** In this role, the log counts entries as durable when their write begins. */
 function durableAtOnce(role: 'leader' | 'follower'): () => () => void {

@@ -1,5 +1,5 @@
-import { Mailbox } from '../../src/cluster/app/mailbox.js';
-import type { Process } from './process.js';
+import { Mailbox } from '../../src/cluster/app/mailbox.ts';
+import type { Process } from './process.ts';
 
 /** An intent that was stored this long ago has lapsed. */
 const LAPSED_MS = 500;

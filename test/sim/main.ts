@@ -1,9 +1,9 @@
 import { Command, InvalidArgumentError } from 'commander';
-import { wholeNumber } from '../../src/cli/common/arguments.js';
-import { BREAKS, type Break, isBreak } from './breaks.js';
-import { FLAVOUR_NAMES, FLAVOURS, type Flavour, isFlavour } from './flavours.js';
-import { type Report, runSchedule } from './schedule.js';
-import { replayOf } from './search.js';
+import { wholeNumber } from '../../src/cli/common/arguments.ts';
+import { BREAKS, type Break, isBreak } from './breaks.ts';
+import { FLAVOUR_NAMES, FLAVOURS, type Flavour, isFlavour } from './flavours.ts';
+import { type Report, runSchedule } from './schedule.ts';
+import { replayOf } from './search.ts';
 
 const whole = wholeNumber(0, Number.MAX_SAFE_INTEGER);
 

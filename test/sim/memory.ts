@@ -1,9 +1,9 @@
 /** The memory of simulated shards, and the checks of rule H10. */
-import { targetOf } from '../../src/cluster/partial/placement-table.js';
-import type { ShardMemory } from '../../src/native/addon-partial.js';
-import { type Configuration, isNew, type PlacementTable, rowOf } from '../../src/raft/configuration.js';
-import { check } from './checkers/violation.js';
-import type { World } from './world.js';
+import { targetOf } from '../../src/cluster/partial/placement-table.ts';
+import type { ShardMemory } from '../../src/native/addon-partial.ts';
+import { type Configuration, isNew, type PlacementTable, rowOf } from '../../src/raft/configuration.ts';
+import { check } from './checkers/violation.ts';
+import type { World } from './world.ts';
 
 /** The memory limit of a schedule. The sizes are made up, because a real limit would refuse or evict the lists. */
 export interface MemorySwarm {

@@ -1,9 +1,9 @@
-import { limits } from '../../src/base/limits.js';
-import type { PeerConnection } from '../../src/net/peer-link.js';
-import type { MemberId } from '../../src/raft/types.js';
-import type { Random } from './random.js';
-import type { Scheduler } from './scheduler.js';
-import type { Swarm } from './swarm.js';
+import { limits } from '../../src/base/limits.ts';
+import type { PeerConnection } from '../../src/net/peer-link.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import type { Random } from './random.ts';
+import type { Scheduler } from './scheduler.ts';
+import type { Swarm } from './swarm.ts';
 
 /** The longest time for which a real link keeps a silent connection. */
 const SILENCE_MS_MAX = limits.linkSilenceMs + limits.linkPingMs;

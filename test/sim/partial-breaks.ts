@@ -1,25 +1,25 @@
 /** Deliberate defects in the rules for partial replication. */
 
-import { LeaderReports } from '../../src/cluster/leader-reports.js';
-import { MemberChanges } from '../../src/cluster/members/member-changes.js';
-import { partsOf } from '../../src/cluster/partial/budgets.js';
-import { Moves } from '../../src/cluster/partial/moves.js';
-import { withMove } from '../../src/cluster/partial/placement-table.js';
-import { LeaderReads } from '../../src/cluster/partial/worker/leader-reads.js';
-import { OwnReads } from '../../src/cluster/partial/worker/own-reads.js';
-import { PartialModeShard } from '../../src/cluster/partial/worker/partial-shard.js';
-import { Barriers } from '../../src/cluster/shard/barriers.js';
-import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
-import { type Configuration, withoutVote } from '../../src/raft/configuration.js';
-import { Hosting } from '../../src/raft/hosting.js';
-import { hostingOf, PartialHosting } from '../../src/raft/partial/partial-hosting.js';
-import { Raft } from '../../src/raft/raft.js';
-import { plannedMoves } from '../support/planned-moves.js';
-import { type Defect, receives, replace, replaceGetter, together } from './defect.js';
-import type { PartialModeSwarm } from './partial.js';
-import { FAULTLESS } from './stage.js';
-import { only, type Swarm } from './swarm.js';
-import { switchOn } from './switches.js';
+import { LeaderReports } from '../../src/cluster/leader-reports.ts';
+import { MemberChanges } from '../../src/cluster/members/member-changes.ts';
+import { partsOf } from '../../src/cluster/partial/budgets.ts';
+import { Moves } from '../../src/cluster/partial/moves.ts';
+import { withMove } from '../../src/cluster/partial/placement-table.ts';
+import { LeaderReads } from '../../src/cluster/partial/worker/leader-reads.ts';
+import { OwnReads } from '../../src/cluster/partial/worker/own-reads.ts';
+import { PartialModeShard } from '../../src/cluster/partial/worker/partial-shard.ts';
+import { Barriers } from '../../src/cluster/shard/barriers.ts';
+import { ShardDriver } from '../../src/cluster/shard/shard-driver.ts';
+import { type Configuration, withoutVote } from '../../src/raft/configuration.ts';
+import { Hosting } from '../../src/raft/hosting.ts';
+import { hostingOf, PartialHosting } from '../../src/raft/partial/partial-hosting.ts';
+import { Raft } from '../../src/raft/raft.ts';
+import { plannedMoves } from '../support/planned-moves.ts';
+import { type Defect, receives, replace, replaceGetter, together } from './defect.ts';
+import type { PartialModeSwarm } from './partial.ts';
+import { FAULTLESS } from './stage.ts';
+import { only, type Swarm } from './swarm.ts';
+import { switchOn } from './switches.ts';
 
 /** Reads count as confirmed when they arrive at a peer that takes itself for the leader. */
 function unconfirmedReads(): () => void {

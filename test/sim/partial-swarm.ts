@@ -1,6 +1,6 @@
 /** The kinds of schedules with partial replication. */
-import type { Random } from './random.js';
-import { addHostFaults, brisk, drawOrdinary, only, opensAndCloses, type Swarm } from './swarm.js';
+import type { Random } from './random.ts';
+import { addHostFaults, brisk, drawOrdinary, only, opensAndCloses, type Swarm } from './swarm.ts';
 
 /** Heartbeats are most of the work of a simulation with many shards and peers, so these ones are rare. */
 const TIMERS = { heartbeatMs: 80, leaseMs: 240, electionTimeoutMs: 300, stepDownMs: 300, drift: 0.1 };

@@ -1,7 +1,7 @@
 /** Schedules with partial replication (rules H1 to H13): the reports of the leaders, faults that concern moves, and their checks. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { MemberRequest } from '../../src/engine/member-requests.js';
+import type { MemberRequest } from '../../src/engine/member-requests.ts';
 import {
   type Configuration,
   decodeConfiguration,
@@ -11,15 +11,15 @@ import {
   type PlacementTable,
   rowOf,
   votersOf,
-} from '../../src/raft/configuration.js';
-import { generationOf, startOf } from '../../src/raft/partial/generation.js';
-import { hostingOf } from '../../src/raft/partial/partial-hosting.js';
-import type { Entry, MemberId } from '../../src/raft/types.js';
-import { plannedMoves } from '../support/planned-moves.js';
-import { check } from './checkers/violation.js';
-import { checkMemory, type MemorySwarm } from './memory.js';
-import type { Peer } from './peer.js';
-import type { World } from './world.js';
+} from '../../src/raft/configuration.ts';
+import { generationOf, startOf } from '../../src/raft/partial/generation.ts';
+import { hostingOf } from '../../src/raft/partial/partial-hosting.ts';
+import type { Entry, MemberId } from '../../src/raft/types.ts';
+import { plannedMoves } from '../support/planned-moves.ts';
+import { check } from './checkers/violation.ts';
+import { checkMemory, type MemorySwarm } from './memory.ts';
+import type { Peer } from './peer.ts';
+import type { World } from './world.ts';
 
 /** How a schedule spreads its data. */
 export interface PartialModeSwarm {

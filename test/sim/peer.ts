@@ -1,21 +1,21 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { OpenAttempt } from '../../src/cluster/app/open-attempt.js';
-import type { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
-import { identityOptionsOf } from '../../src/cluster/sharing/settings.js';
-import { unlessCorrupt } from '../../src/disk/durable-file.js';
-import type { VersionRange } from '../../src/disk/entry-version.js';
-import { Identity, type SettledTerms, shardDirectory } from '../../src/disk/identity.js';
-import type { WorkerSettings } from '../../src/options/open.js';
-import { electorateOf } from '../../src/raft/configuration.js';
-import type { Raft } from '../../src/raft/raft.js';
-import type { LogIndex, MemberId, Term } from '../../src/raft/types.js';
-import { check } from './checkers/violation.js';
-import { Clocks } from './clocks.js';
-import { type Death, Disk } from './disk.js';
-import type { Deployment } from './lists/deployment.js';
-import { Process } from './process.js';
-import type { World } from './world.js';
+import type { OpenAttempt } from '../../src/cluster/app/open-attempt.ts';
+import type { ShardDriver } from '../../src/cluster/shard/shard-driver.ts';
+import { identityOptionsOf } from '../../src/cluster/sharing/settings.ts';
+import { unlessCorrupt } from '../../src/disk/durable-file.ts';
+import type { VersionRange } from '../../src/disk/entry-version.ts';
+import { Identity, type SettledTerms, shardDirectory } from '../../src/disk/identity.ts';
+import type { WorkerSettings } from '../../src/options/open.ts';
+import { electorateOf } from '../../src/raft/configuration.ts';
+import type { Raft } from '../../src/raft/raft.ts';
+import type { LogIndex, MemberId, Term } from '../../src/raft/types.ts';
+import { check } from './checkers/violation.ts';
+import { Clocks } from './clocks.ts';
+import { type Death, Disk } from './disk.ts';
+import type { Deployment } from './lists/deployment.ts';
+import { Process } from './process.ts';
+import type { World } from './world.ts';
 
 /** The ids of the second application are above this number. */
 export const NEIGHBOUR_IDS = 2_000;

@@ -2,24 +2,24 @@
 import { EventEmitter } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import type { MessagePort, Worker } from 'node:worker_threads';
-import type { PeerPlatform } from '../../src/cluster/app/platform.js';
-import { prefixed } from '../../src/cluster/debug.js';
-import { DiscoveredList } from '../../src/cluster/discovery/discovered-list.js';
-import { FixedList } from '../../src/cluster/discovery/peer-list.js';
-import type { PartialModePlatform } from '../../src/cluster/partial/worker/partial-machine.js';
-import type { WorkerSetup } from '../../src/cluster/protocol.js';
-import { Presence } from '../../src/cluster/sharing/presence.js';
-import { PeerWorker } from '../../src/cluster/worker/peer-worker.js';
-import type { WorkerPlatform } from '../../src/cluster/worker/platform.js';
-import { native } from '../../src/native/addon.js';
-import type { Debug } from '../../src/raft/types.js';
-import { VirtualDiskThread } from './disk-thread.js';
-import { type Routes, VirtualLink } from './link.js';
-import { VirtualLock } from './lock.js';
-import { VirtualMailbox } from './mailbox.js';
-import type { Process } from './process.js';
-import { VirtualSnapshotFiles } from './snapshot-files.js';
-import type { VirtualStateMachine } from './state-machine.js';
+import type { PeerPlatform } from '../../src/cluster/app/platform.ts';
+import { prefixed } from '../../src/cluster/debug.ts';
+import { DiscoveredList } from '../../src/cluster/discovery/discovered-list.ts';
+import { FixedList } from '../../src/cluster/discovery/peer-list.ts';
+import type { PartialModePlatform } from '../../src/cluster/partial/worker/partial-machine.ts';
+import type { WorkerSetup } from '../../src/cluster/protocol.ts';
+import { Presence } from '../../src/cluster/sharing/presence.ts';
+import { PeerWorker } from '../../src/cluster/worker/peer-worker.ts';
+import type { WorkerPlatform } from '../../src/cluster/worker/platform.ts';
+import { native } from '../../src/native/addon.ts';
+import type { Debug } from '../../src/raft/types.ts';
+import { VirtualDiskThread } from './disk-thread.ts';
+import { type Routes, VirtualLink } from './link.ts';
+import { VirtualLock } from './lock.ts';
+import { VirtualMailbox } from './mailbox.ts';
+import type { Process } from './process.ts';
+import { VirtualSnapshotFiles } from './snapshot-files.ts';
+import type { VirtualStateMachine } from './state-machine.ts';
 
 /** The threads, connections, files and directory lock of one process. */
 export class VirtualPlatform {

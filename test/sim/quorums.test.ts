@@ -1,14 +1,14 @@
 /** Whether a process takes itself for connected to a quorum, when a peer is lost in the middle of a change (rule C1). */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { refuseIfWorking } from '../../src/cluster/worker/online-recovery.js';
-import type { Run } from '../../src/cluster/worker/run.js';
-import { type Configuration, revisionOf, rowOf, withOnlyVoter } from '../../src/raft/configuration.js';
-import { TIMERS } from '../../src/raft/limits.js';
-import type { Peer } from './peer.js';
-import type { Process } from './process.js';
-import { UNTIMED } from './search.js';
-import type { Swarm } from './swarm.js';
-import { World } from './world.js';
+import { refuseIfWorking } from '../../src/cluster/worker/online-recovery.ts';
+import type { Run } from '../../src/cluster/worker/run.ts';
+import { type Configuration, revisionOf, rowOf, withOnlyVoter } from '../../src/raft/configuration.ts';
+import { TIMERS } from '../../src/raft/limits.ts';
+import type { Peer } from './peer.ts';
+import type { Process } from './process.ts';
+import { UNTIMED } from './search.ts';
+import type { Swarm } from './swarm.ts';
+import { World } from './world.ts';
 
 /** Returns a running cluster without callers and faults. Its processes notice the end of another one at once, and a cut late. */
 async function started(swarm: Partial<Swarm>): Promise<World> {

@@ -1,15 +1,15 @@
 /** Deliberate defects in the rules of read leases. `breaks.ts` has those of all other rules. */
 
-import { timeOf } from '../../src/cluster/entry-payload.js';
-import { native } from '../../src/native/addon.js';
-import { Grants } from '../../src/raft/grants.js';
-import { VoterLease } from '../../src/raft/lease.js';
-import type { Log } from '../../src/raft/log.js';
-import { Condition } from '../../src/raft/native-log.js';
-import { ReadLease } from '../../src/raft/read-lease.js';
-import type { Entry } from '../../src/raft/types.js';
-import { unpackMessage } from '../support/log-messages.js';
-import { encodeTime } from '../support/payloads.js';
+import { timeOf } from '../../src/cluster/entry-payload.ts';
+import { native } from '../../src/native/addon.ts';
+import { Grants } from '../../src/raft/grants.ts';
+import { VoterLease } from '../../src/raft/lease.ts';
+import type { Log } from '../../src/raft/log.ts';
+import { Condition } from '../../src/raft/native-log.ts';
+import { ReadLease } from '../../src/raft/read-lease.ts';
+import type { Entry } from '../../src/raft/types.ts';
+import { unpackMessage } from '../support/log-messages.ts';
+import { encodeTime } from '../support/payloads.ts';
 import {
   type Defect,
   eachLog,
@@ -19,9 +19,9 @@ import {
   rules,
   together,
   withoutCondition,
-} from './defect.js';
-import { Process } from './process.js';
-import { SCENARIOS } from './scenarios.js';
+} from './defect.ts';
+import { Process } from './process.ts';
+import { SCENARIOS } from './scenarios.ts';
 
 /** Leaseholders mark the keys of another payload than the one that they apply. This function does so in the place of the log. */
 function marksInstead(change: (payload: Buffer) => Uint8Array): () => () => void {

@@ -1,9 +1,9 @@
-import { HoldfastError } from '../../src/base/errors.js';
-import { decodeText } from '../../src/cluster/app/client.js';
-import type { Argument } from '../../src/native/addon.js';
-import type { Process } from './process.js';
-import type { Random } from './random.js';
-import type { World } from './world.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import type { Argument } from '../../src/native/addon.ts';
+import type { Process } from './process.ts';
+import type { Random } from './random.ts';
+import type { World } from './world.ts';
 
 /** How the callers of a schedule use read leases. */
 export interface Readers {

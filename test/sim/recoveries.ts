@@ -1,16 +1,16 @@
 /** Schedules in which a shard loses its majority, and operators recover it (rule H11). */
 
-import { HoldfastError } from '../../src/base/errors.js';
-import { gapOf, planRecoveries } from '../../src/cluster/partial/recovery-plan.js';
-import type { PlannedRecovery, Survey } from '../../src/engine/partial-requests.js';
-import type { Configuration, ShardRecovery } from '../../src/raft/configuration.js';
-import { rowOf } from '../../src/raft/configuration.js';
-import { generationOf } from '../../src/raft/partial/generation.js';
-import { majority } from '../../src/raft/quorum.js';
-import { check } from './checkers/violation.js';
-import type { Peer } from './peer.js';
-import type { Process } from './process.js';
-import type { World } from './world.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import { gapOf, planRecoveries } from '../../src/cluster/partial/recovery-plan.ts';
+import type { PlannedRecovery, Survey } from '../../src/engine/partial-requests.ts';
+import type { Configuration, ShardRecovery } from '../../src/raft/configuration.ts';
+import { rowOf } from '../../src/raft/configuration.ts';
+import { generationOf } from '../../src/raft/partial/generation.ts';
+import { majority } from '../../src/raft/quorum.ts';
+import { check } from './checkers/violation.ts';
+import type { Peer } from './peer.ts';
+import type { Process } from './process.ts';
+import type { World } from './world.ts';
 
 const ASK_EVERY_MS = 100;
 /** If a recovery has not ended after this time, its operator runs the command again. */

@@ -1,9 +1,9 @@
-import { entryVersion } from '../../src/disk/entry-version.js';
-import { versionOf } from '../../src/raft/configuration.js';
-import type { Entry } from '../../src/raft/types.js';
-import { check } from './checkers/violation.js';
-import type { Peer } from './peer.js';
-import type { World } from './world.js';
+import { entryVersion } from '../../src/disk/entry-version.ts';
+import { versionOf } from '../../src/raft/configuration.ts';
+import type { Entry } from '../../src/raft/types.ts';
+import { check } from './checkers/violation.ts';
+import type { Peer } from './peer.ts';
+import type { World } from './world.ts';
 
 const [PREVIOUS, NEXT] = [1, 2];
 /** The part of the rollback window that passes in real time, if the clocks are as fast as they may be. */

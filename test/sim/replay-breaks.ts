@@ -1,9 +1,9 @@
 /** Deliberate defects in rule G9, one for each place in which a leader chooses its successor. */
-import { MemberChanges } from '../../src/cluster/members/member-changes.js';
-import { LeaderBalancer } from '../../src/cluster/reports/leader-balancer.js';
-import { ShardSet } from '../../src/cluster/worker/shard-set.js';
-import { Raft } from '../../src/raft/raft.js';
-import { type Defect, replace } from './defect.js';
+import { MemberChanges } from '../../src/cluster/members/member-changes.ts';
+import { LeaderBalancer } from '../../src/cluster/reports/leader-balancer.ts';
+import { ShardSet } from '../../src/cluster/worker/shard-set.ts';
+import { Raft } from '../../src/raft/raft.ts';
+import { type Defect, replace } from './defect.ts';
 
 /** Runs `work` as if no follower had reported a backlog. */
 function withoutBacklogs<T>(work: () => T): T {

@@ -2,13 +2,13 @@
  * Schedules in which one follower stores the log but applies nothing, while a leader chooses its successor (rule G9).
  * Nothing else goes wrong, so no call of the other processes may wait for that follower.
  */
-import { TIMERS } from '../../src/raft/limits.js';
-import { check } from './checkers/violation.js';
-import type { Peer } from './peer.js';
-import type { Process } from './process.js';
-import type { Random } from './random.js';
-import { brisk, type Swarm } from './swarm.js';
-import type { World } from './world.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { check } from './checkers/violation.ts';
+import type { Peer } from './peer.ts';
+import type { Process } from './process.ts';
+import type { Random } from './random.ts';
+import { brisk, type Swarm } from './swarm.ts';
+import type { World } from './world.ts';
 
 /** Why a leader passes a shard on: it leads too many (G5), its process closes, or its member is removed (C6). */
 export const HAND_OVERS = ['balance', 'close', 'removal'] as const;

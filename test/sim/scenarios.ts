@@ -1,13 +1,13 @@
 /** The interleavings that some deliberate defects need, and that only one of hundreds of random schedules contains. */
 import { truncateSync } from 'node:fs';
-import { decodeText } from '../../src/cluster/app/client.js';
-import { type FullMessage, unpackMessage } from '../support/log-messages.js';
-import { check } from './checkers/violation.js';
-import { RELIABLE_PAGES } from './commit-pages.js';
-import { RELIABLE_LOANS } from './loans.js';
-import type { Peer } from './peer.js';
-import { type Process, TIMEOUT_MS } from './process.js';
-import { type Scenario, SILENT_READERS, type Stage } from './stage.js';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import { type FullMessage, unpackMessage } from '../support/log-messages.ts';
+import { check } from './checkers/violation.ts';
+import { RELIABLE_PAGES } from './commit-pages.ts';
+import { RELIABLE_LOANS } from './loans.ts';
+import type { Peer } from './peer.ts';
+import { type Process, TIMEOUT_MS } from './process.ts';
+import { type Scenario, SILENT_READERS, type Stage } from './stage.ts';
 
 function among(...peers: Peer[]): (message: FullMessage) => boolean {
   return ({ from, to }) => [from, to].every((end) => peers.some(({ id }) => id === end));

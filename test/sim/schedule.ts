@@ -1,20 +1,20 @@
-import { codeOf } from '../../src/base/kinds.js';
-import { decodeText } from '../../src/cluster/app/client.js';
-import type { MemberId } from '../../src/raft/types.js';
-import { runArchived } from './archive/run.js';
-import { check } from './checkers/violation.js';
-import { Faults } from './faults.js';
-import type { Flavour } from './flavours.js';
-import { runHarmless } from './harmless.js';
-import { LifeCycles, type Storage } from './life-cycles.js';
-import type { Deployment } from './lists/deployment.js';
-import { runDeployment } from './lists/run.js';
-import type { Peer } from './peer.js';
-import { TIMEOUT_MS } from './process.js';
-import { runReplay } from './replays.js';
-import { requireProgress } from './slow-network.js';
-import { Stage } from './stage.js';
-import { World, type WorldOptions } from './world.js';
+import { codeOf } from '../../src/base/kinds.ts';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import type { MemberId } from '../../src/raft/types.ts';
+import { runArchived } from './archive/run.ts';
+import { check } from './checkers/violation.ts';
+import { Faults } from './faults.ts';
+import type { Flavour } from './flavours.ts';
+import { runHarmless } from './harmless.ts';
+import { LifeCycles, type Storage } from './life-cycles.ts';
+import type { Deployment } from './lists/deployment.ts';
+import { runDeployment } from './lists/run.ts';
+import type { Peer } from './peer.ts';
+import { TIMEOUT_MS } from './process.ts';
+import { runReplay } from './replays.ts';
+import { requireProgress } from './slow-network.ts';
+import { Stage } from './stage.ts';
+import { World, type WorldOptions } from './world.ts';
 
 /** In a settled cluster, a subscription reaches the leaders within this time. */
 const SUBSCRIBE_MS = 1_500;

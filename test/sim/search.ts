@@ -1,6 +1,6 @@
 /** What the tests of the simulator share. */
-import { type Report, runSchedule } from './schedule.js';
-import type { WorldOptions } from './world.js';
+import { type Report, runSchedule } from './schedule.ts';
+import type { WorldOptions } from './world.ts';
 
 /**
  * Options of a test without a time limit. Virtual time limits each schedule, so a real limit could only fail a correct test

@@ -1,13 +1,13 @@
 /** Deliberate defects in the promotion of a directory (rules W1 to W7). */
 
-import { Barriers } from '../../src/cluster/shard/barriers.js';
-import { ShardDriver } from '../../src/cluster/shard/shard-driver.js';
-import { Promotion } from '../../src/cluster/sharing/promotion.js';
-import { ShardSet } from '../../src/cluster/worker/shard-set.js';
-import { Lease } from '../../src/raft/lease.js';
-import { Raft } from '../../src/raft/raft.js';
-import { type Defect, replace, replaceGetter, rules } from './defect.js';
-import { SCENARIOS } from './scenarios.js';
+import { Barriers } from '../../src/cluster/shard/barriers.ts';
+import { ShardDriver } from '../../src/cluster/shard/shard-driver.ts';
+import { Promotion } from '../../src/cluster/sharing/promotion.ts';
+import { ShardSet } from '../../src/cluster/worker/shard-set.ts';
+import { Lease } from '../../src/raft/lease.ts';
+import { Raft } from '../../src/raft/raft.ts';
+import { type Defect, replace, replaceGetter, rules } from './defect.ts';
+import { SCENARIOS } from './scenarios.ts';
 
 const SINGLE = { peers: 1, sharing: { waiting: 2, isGentle: false } } as const;
 

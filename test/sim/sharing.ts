@@ -1,15 +1,15 @@
 /** Processes that share the directory of a peer, and take over when its process has ended (rules W1 to W7). */
-import { HoldfastError } from '../../src/base/errors.js';
-import type { DirectoryAccess } from '../../src/cluster/sharing/directory-access.js';
-import type { StoreOptions } from '../../src/options/store-options.js';
-import { check } from './checkers/violation.js';
-import { drawPages, type PageSwarm } from './commit-pages.js';
-import type { Death } from './disk.js';
-import { Peer } from './peer.js';
-import type { Process } from './process.js';
-import type { Random } from './random.js';
-import { brisk, only, type Swarm } from './swarm.js';
-import type { World } from './world.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import type { DirectoryAccess } from '../../src/cluster/sharing/directory-access.ts';
+import type { StoreOptions } from '../../src/options/store-options.ts';
+import { check } from './checkers/violation.ts';
+import { drawPages, type PageSwarm } from './commit-pages.ts';
+import type { Death } from './disk.ts';
+import { Peer } from './peer.ts';
+import type { Process } from './process.ts';
+import type { Random } from './random.ts';
+import { brisk, only, type Swarm } from './swarm.ts';
+import type { World } from './world.ts';
 
 /** How the directories of a schedule are shared. */
 export interface SharingSwarm {

@@ -1,16 +1,16 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { TIMERS } from '../../src/raft/limits.js';
-import { IS_LONG, repetitions, variants } from '../support/effort.js';
-import type { Peer } from './peer.js';
-import { TIMEOUT_MS } from './process.js';
-import { HAND_OVERS } from './replays.js';
-import { checkLists, runSchedule } from './schedule.js';
-import { explain, repeatable, search, UNTIMED } from './search.js';
-import { ROUND_TRIPS_MS } from './slow-network.js';
-import { VirtualSnapshotFiles } from './snapshot-files.js';
-import { FAULTLESS, LIGHT } from './stage.js';
-import { only, type Swarm } from './swarm.js';
-import { World } from './world.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { IS_LONG, repetitions, variants } from '../support/effort.ts';
+import type { Peer } from './peer.ts';
+import { TIMEOUT_MS } from './process.ts';
+import { HAND_OVERS } from './replays.ts';
+import { checkLists, runSchedule } from './schedule.ts';
+import { explain, repeatable, search, UNTIMED } from './search.ts';
+import { ROUND_TRIPS_MS } from './slow-network.ts';
+import { VirtualSnapshotFiles } from './snapshot-files.ts';
+import { FAULTLESS, LIGHT } from './stage.ts';
+import { only, type Swarm } from './swarm.ts';
+import { World } from './world.ts';
 
 /** Returns three peers that have run for a second without faults. A scenario needs no particular seed. */
 async function started(swarm: Partial<Swarm>) {

@@ -1,8 +1,8 @@
 /** Prints what partial replication costs and gains for clusters that are too large for one test machine. */
-import { TIMERS } from '../../src/raft/limits.js';
-import { check } from './checkers/violation.js';
-import { finishMoves } from './schedule.js';
-import { World } from './world.js';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { check } from './checkers/violation.ts';
+import { finishMoves } from './schedule.ts';
+import { World } from './world.ts';
 
 /** The numbers of members and shards. */
 const SIZES = [

@@ -2,14 +2,14 @@
  * Schedules in which every round trip is longer than one of the default timers, and nothing else goes wrong.
  * They run each operation of a cluster once, and require that it ends (rule E13).
  */
-import { decodeText } from '../../src/cluster/app/client.js';
-import type { MemberChange } from '../../src/engine/member-requests.js';
-import { DELAY, TIMERS } from '../../src/raft/limits.js';
-import { check } from './checkers/violation.js';
-import type { Peer } from './peer.js';
-import type { Random } from './random.js';
-import type { Swarm } from './swarm.js';
-import type { World } from './world.js';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import type { MemberChange } from '../../src/engine/member-requests.ts';
+import { DELAY, TIMERS } from '../../src/raft/limits.ts';
+import { check } from './checkers/violation.ts';
+import type { Peer } from './peer.ts';
+import type { Random } from './random.ts';
+import type { Swarm } from './swarm.ts';
+import type { World } from './world.ts';
 
 /**
  * Each one is above another timer: the heartbeat, the lease, the shortest and the longest election timeout, the

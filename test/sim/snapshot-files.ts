@@ -10,16 +10,16 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { ioError } from '../../src/base/errors.js';
-import { systemError } from '../../src/base/system-error.js';
-import type { OpenFile, SnapshotIo } from '../../src/cluster/shard/platform.js';
-import { type NativeJob, type NativeSnapshot, native } from '../../src/native/addon.js';
-import { step } from '../../src/rdb/corrupt.js';
-import type { saveSnapshot, Watched } from '../../src/rdb/index.js';
-import type { SnapshotToSave } from '../../src/rdb/save.js';
-import type { LoadStream, SaveStream } from '../../src/rdb/streams.js';
-import type { Disk } from './disk.js';
-import type { Process } from './process.js';
+import { ioError } from '../../src/base/errors.ts';
+import { systemError } from '../../src/base/system-error.ts';
+import type { OpenFile, SnapshotIo } from '../../src/cluster/shard/platform.ts';
+import { type NativeJob, type NativeSnapshot, native } from '../../src/native/addon.ts';
+import { step } from '../../src/rdb/corrupt.ts';
+import type { saveSnapshot, Watched } from '../../src/rdb/index.ts';
+import type { SnapshotToSave } from '../../src/rdb/save.ts';
+import type { LoadStream, SaveStream } from '../../src/rdb/streams.ts';
+import type { Disk } from './disk.ts';
+import type { Process } from './process.ts';
 
 /** How often a save looks whether an earlier one of the same keyspace has ended. */
 const LOOK_EVERY_MS = 2;

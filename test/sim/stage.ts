@@ -1,10 +1,10 @@
 /** A cluster without random faults, in which a scenario decides who campaigns and which messages arrive. */
-import { decodeText } from '../../src/cluster/app/client.js';
-import { TIMERS } from '../../src/raft/limits.js';
-import { type FullMessage, unpackMessage } from '../support/log-messages.js';
-import type { Peer } from './peer.js';
-import { only, type Swarm } from './swarm.js';
-import type { World } from './world.js';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { type FullMessage, unpackMessage } from '../support/log-messages.ts';
+import type { Peer } from './peer.ts';
+import { only, type Swarm } from './swarm.ts';
+import type { World } from './world.ts';
 
 export const LIGHT = { clients: 1, pendingMax: 1, thinkMs: 50, snapshotLogBytes: 1e9 } as const;
 

@@ -1,21 +1,21 @@
 /** Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, and S7 to S9). */
 import { readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { OpenAttempt } from '../../src/cluster/app/open-attempt.js';
-import type { DriverStatus } from '../../src/cluster/protocol.js';
-import { openingPids } from '../../src/cluster/sharing/presence.js';
-import { shardDirectory } from '../../src/disk/identity.js';
-import { listSnapshots } from '../../src/disk/snapshot-files.js';
-import type { Done, MemberRequest } from '../../src/engine/member-requests.js';
-import { recoverOn } from '../../src/engine/members.js';
-import { ProgressWatch } from '../../src/status/progress.js';
-import type { Peer } from './peer.js';
-import type { Process } from './process.js';
-import { UNTIMED } from './search.js';
-import type { Sharing } from './sharing.js';
-import { FAULTLESS, Stage } from './stage.js';
-import type { Swarm } from './swarm.js';
-import { World } from './world.js';
+import type { OpenAttempt } from '../../src/cluster/app/open-attempt.ts';
+import type { DriverStatus } from '../../src/cluster/protocol.ts';
+import { openingPids } from '../../src/cluster/sharing/presence.ts';
+import { shardDirectory } from '../../src/disk/identity.ts';
+import { listSnapshots } from '../../src/disk/snapshot-files.ts';
+import type { Done, MemberRequest } from '../../src/engine/member-requests.ts';
+import { recoverOn } from '../../src/engine/members.ts';
+import { ProgressWatch } from '../../src/status/progress.ts';
+import type { Peer } from './peer.ts';
+import type { Process } from './process.ts';
+import { UNTIMED } from './search.ts';
+import type { Sharing } from './sharing.ts';
+import { FAULTLESS, Stage } from './stage.ts';
+import type { Swarm } from './swarm.ts';
+import { World } from './world.ts';
 
 const SHARED = { sharing: { waiting: 0, isGentle: true } };
 const SLOW_APPLY = { apply: { slowChance: 1, slowMs: 20 }, snapshotLogBytes: 10_000 };

@@ -1,11 +1,11 @@
-import { PartialModeMachine } from '../../src/cluster/partial/worker/partial-machine.js';
-import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.js';
-import type { MachineState } from '../../src/cluster/shard/state-machine.js';
-import { native } from '../../src/native/addon.js';
-import type { ShardMemory } from '../../src/native/addon-partial.js';
-import { Field } from '../../src/raft/native-log.js';
-import type { Entry, EntryId, LogIndex } from '../../src/raft/types.js';
-import type { Page } from './commit-pages.js';
+import { PartialModeMachine } from '../../src/cluster/partial/worker/partial-machine.ts';
+import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.ts';
+import type { MachineState } from '../../src/cluster/shard/state-machine.ts';
+import { native } from '../../src/native/addon.ts';
+import type { ShardMemory } from '../../src/native/addon-partial.ts';
+import { Field } from '../../src/raft/native-log.ts';
+import type { Entry, EntryId, LogIndex } from '../../src/raft/types.ts';
+import type { Page } from './commit-pages.ts';
 
 /** What a {@link VirtualStateMachine} reports, and how long entries take. */
 export interface MachineOptions {

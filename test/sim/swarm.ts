@@ -1,16 +1,16 @@
-import type { FsyncMode } from '../../src/disk/log-content.js';
-import { TIMERS } from '../../src/raft/limits.js';
-import type { Limits, Timers } from '../../src/raft/types.js';
-import type { ArchiveSwarm } from './archive/swarm.js';
-import type { Storage } from './life-cycles.js';
-import type { ListSwarm } from './lists/swarm.js';
-import type { LoanSwarm } from './loans.js';
-import type { PartialModeSwarm } from './partial.js';
-import type { Random } from './random.js';
-import type { Readers } from './reader.js';
-import type { HandOver } from './replays.js';
-import type { SharingSwarm } from './sharing.js';
-import type { Scenario } from './stage.js';
+import type { FsyncMode } from '../../src/disk/log-content.ts';
+import { TIMERS } from '../../src/raft/limits.ts';
+import type { Limits, Timers } from '../../src/raft/types.ts';
+import type { ArchiveSwarm } from './archive/swarm.ts';
+import type { Storage } from './life-cycles.ts';
+import type { ListSwarm } from './lists/swarm.ts';
+import type { LoanSwarm } from './loans.ts';
+import type { PartialModeSwarm } from './partial.ts';
+import type { Random } from './random.ts';
+import type { Readers } from './reader.ts';
+import type { HandOver } from './replays.ts';
+import type { SharingSwarm } from './sharing.ts';
+import type { Scenario } from './stage.ts';
 
 /** In schedules with this `snapshotLogBytes`, entries also count as work, so either cost can trigger a snapshot. */
 export const MEDIUM_LOG_BYTES = 50_000;

@@ -1,9 +1,9 @@
 /** The deliberate defects that need another build of the addon, because they change a rule in Rust. */
 import { isMainThread } from 'node:worker_threads';
-import { HoldfastError } from '../../src/base/errors.js';
-import { native } from '../../src/native/addon.js';
-import { makers } from '../../src/native/reply-makers.js';
-import { buildWithCargo } from '../support/cargo.js';
+import { HoldfastError } from '../../src/base/errors.ts';
+import { native } from '../../src/native/addon.ts';
+import { makers } from '../../src/native/reply-makers.ts';
+import { buildWithCargo } from '../support/cargo.ts';
 
 /** In the order of `Break` in `native/src/log/breaks.rs`. */
 const SWITCHES = [

@@ -1,18 +1,18 @@
 /** Counts the messages and maintenance passes of idle and lightly loaded stores (section 2.5 and rule E16). */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { decodeText } from '../../src/cluster/app/client.js';
-import { LogUpkeep } from '../../src/cluster/shard/log-upkeep.js';
-import { Lease } from '../../src/raft/lease.js';
-import { TIMERS } from '../../src/raft/limits.js';
-import { repetitions } from '../support/effort.js';
-import { RELIABLE_PAGES } from './commit-pages.js';
-import { VirtualLock } from './lock.js';
-import type { Process } from './process.js';
-import { explain, search, UNTIMED } from './search.js';
-import type { Sharing } from './sharing.js';
-import { FAULTLESS, SILENT_READERS, Stage } from './stage.js';
-import type { Swarm } from './swarm.js';
-import { World } from './world.js';
+import { decodeText } from '../../src/cluster/app/client.ts';
+import { LogUpkeep } from '../../src/cluster/shard/log-upkeep.ts';
+import { Lease } from '../../src/raft/lease.ts';
+import { TIMERS } from '../../src/raft/limits.ts';
+import { repetitions } from '../support/effort.ts';
+import { RELIABLE_PAGES } from './commit-pages.ts';
+import { VirtualLock } from './lock.ts';
+import type { Process } from './process.ts';
+import { explain, search, UNTIMED } from './search.ts';
+import type { Sharing } from './sharing.ts';
+import { FAULTLESS, SILENT_READERS, Stage } from './stage.ts';
+import type { Swarm } from './swarm.ts';
+import { World } from './world.ts';
 
 /** Opens a store whose leader has three standbys, and leaves it idle. */
 async function idleStore(swarm: Partial<Swarm> = {}) {

@@ -1,8 +1,8 @@
 /** The alerts for Prometheus must agree with the table of problems, from which the console and `holdfast status` judge. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { PROBLEM_NAMES, PROBLEMS, pageOf, THRESHOLDS } from '../../src/status/problems.js';
-import { ROOT } from '../support/markdown.js';
+import { PROBLEM_NAMES, PROBLEMS, pageOf, THRESHOLDS } from '../../src/status/problems.ts';
+import { ROOT } from '../support/markdown.ts';
 
 /** These need the history of a metric, or an observer that outlives the process. */
 const ONLY_ALERTS = ['Down', 'MovesStuck', 'SlowCommits', 'SlowDisk'];

@@ -6,8 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { Health, open } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
-import { kill, lockElsewhere } from '../disk/lock-holder.js';
-import { freePeers, temporaryDirectory } from '../support/cluster.js';
+import { kill, lockElsewhere } from '../disk/lock-holder.ts';
+import { freePeers, temporaryDirectory } from '../support/cluster.ts';
 
 const LONG = { timeout: 60_000 };
 const WAIT = { timeout: 50_000 };

@@ -7,7 +7,7 @@ import { catchUp } from '../../dist/cluster/worker/catch-up.js';
 import { untilDone } from '../../dist/engine/members.js';
 import { Health } from '../../dist/index.js';
 import { ProgressWatch } from '../../dist/status/progress.js';
-import { freePeers } from '../support/cluster.js';
+import { freePeers } from '../support/cluster.ts';
 
 test('a peer that the leader outruns makes no progress, although it applies entries', () => {
   const watch = new ProgressWatch();

@@ -9,9 +9,9 @@ import { insideOf } from '../../dist/console/access.js';
 import { NO_ROWS } from '../../dist/console/keys/local-source.js';
 import { native } from '../../dist/native/addon.js';
 import { inspect } from '../../dist/native/inspection.js';
-import { consoleOf } from '../console/support.js';
-import { TestCluster, temporaryDirectory } from '../support/cluster.js';
-import { until } from '../support/until.js';
+import { consoleOf } from '../console/support.ts';
+import { TestCluster, temporaryDirectory } from '../support/cluster.ts';
+import { until } from '../support/until.ts';
 
 async function openDurable(options: OpenOptions = {}): Promise<{ store: Store; dir: string }> {
   const { path, remove } = temporaryDirectory();

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { failure, misuse, wrong } from '../commands/suite/subject.js';
+import { failure, misuse, wrong } from '../commands/suite/subject.ts';
 
 const root = new URL('../../', import.meta.url);
 

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { freePeers, temporaryDirectory } from '../support/cluster.js';
-import { kill, printed, type Running, startProgram } from '../support/program.js';
+import { freePeers, temporaryDirectory } from '../support/cluster.ts';
+import { kill, printed, type Running, startProgram } from '../support/program.ts';
 
 const PRELUDE = `
   import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Keyspace, open, type Store } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { native } from '../../dist/native/addon.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/cluster.ts';
 
 // Read by the addon when it creates a handle.
 vi.hoisted(() => {

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { Health, type OpenOptions, open, openShared, Store } from 'holdfast';
 import { createServer } from 'vite';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { freePeers, temporaryDirectory } from '../support/cluster.js';
-import { makeProject, ROOT } from '../support/markdown.js';
+import { freePeers, temporaryDirectory } from '../support/cluster.ts';
+import { makeProject, ROOT } from '../support/markdown.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from './markdown.js';
+import { ROOT } from './markdown.ts';
 
 /** Builds a program or library if it is outdated, and returns its path. */
 export function buildWithCargo(program: 'next' | 'breaks' | 'porcupine'): string {

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { join } from 'node:path';
-import { has } from './capabilities.js';
+import { has } from './capabilities.ts';
 
 export const DAY_MS = 86_400_000;
 export const LOCAL_NAMES = 'DNS:localhost,IP:127.0.0.1';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type OpenOptions, open, type Store } from 'holdfast';
-import { freePort } from './ports.js';
+import { freePort } from './ports.ts';
 
 /** Returns a free loopback address. Each call returns another one. */
 export async function freeAddress(): Promise<string> {

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { StoreStatus } from 'holdfast';
 import { expect, vi } from 'vitest';
-import type { ProcessCluster } from './processes.js';
+import type { ProcessCluster } from './processes.ts';
 
 export const PATIENT = { timeout: 20_000, interval: 20 };
 

@@ -1,9 +1,9 @@
 /** Encodes and decodes all fields of `append` and `appendReply` for tests, independently of `native/src/log/frames.rs`. */
-import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.js';
-import { memberIdBytes, writeMemberId } from '../../src/net/codec/member-id.js';
-import { decodeMessage, encodeMessage } from '../../src/net/codec/message-codec.js';
-import { entryOf } from '../../src/raft/log.js';
-import { entryKindCode } from '../../src/raft/native-log.js';
+import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.ts';
+import { memberIdBytes, writeMemberId } from '../../src/net/codec/member-id.ts';
+import { decodeMessage, encodeMessage } from '../../src/net/codec/message-codec.ts';
+import { entryOf } from '../../src/raft/log.ts';
+import { entryKindCode } from '../../src/raft/native-log.ts';
 import type {
   Append,
   AppendReply,
@@ -12,7 +12,7 @@ import type {
   Message,
   Milliseconds,
   Term,
-} from '../../src/raft/types.js';
+} from '../../src/raft/types.ts';
 
 export interface FullAppend extends Omit<Append, 'body'> {
   readonly prevIndex: LogIndex;

@@ -7,7 +7,7 @@ import { expect, vi } from 'vitest';
 import { SnapshotFiles } from '../../dist/disk/snapshot-files.js';
 import { shardOfSlot } from '../../dist/engine/router.js';
 import { native } from '../../dist/native/addon.js';
-import { type ClusterOptions, freeAddress, TestCluster } from './cluster.js';
+import { type ClusterOptions, freeAddress, TestCluster } from './cluster.ts';
 
 /** Opens a cluster with `copies` and directories. Defaults: the peers a to d, 4 shards and 3 copies. */
 export function openPartialMode(options: Omit<ClusterOptions, 'durable'> = {}): Promise<TestCluster> {

@@ -1,11 +1,11 @@
 /** Encodes session batches and entry payloads for tests, independently of the native code that does it in production. */
 
-import type { GroupTime } from '../../src/cluster/entry-payload.js';
-import { RequestWriter, type SessionId } from '../../src/cluster/entry-payload.js';
-import { ByteReader, ByteWriter, viewOf } from '../../src/disk/byte-cursor.js';
-import type { Argument } from '../../src/native/addon.js';
-import { beginFrame, endFrame, FrameKind } from '../../src/net/codec/frame.js';
-import { decodeReply } from '../../src/resp/codec/reply.js';
+import type { GroupTime } from '../../src/cluster/entry-payload.ts';
+import { RequestWriter, type SessionId } from '../../src/cluster/entry-payload.ts';
+import { ByteReader, ByteWriter, viewOf } from '../../src/disk/byte-cursor.ts';
+import type { Argument } from '../../src/native/addon.ts';
+import { beginFrame, endFrame, FrameKind } from '../../src/net/codec/frame.ts';
+import { decodeReply } from '../../src/resp/codec/reply.ts';
 
 const REQUESTS = 1;
 const FULL = 1;

@@ -1,5 +1,5 @@
-import { movesTo, type PlannedMove, targetOf } from '../../src/cluster/partial/placement-table.js';
-import type { Placed } from '../../src/raft/configuration.js';
+import { movesTo, type PlannedMove, targetOf } from '../../src/cluster/partial/placement-table.ts';
+import type { Placed } from '../../src/raft/configuration.ts';
 
 /** Returns the moves to a table that fits the members. */
 export function plannedMoves(placed: Placed): readonly PlannedMove[] {

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { HoldfastError, type OpenOptions, type StoreStatus } from 'holdfast';
-import { freePeers, temporaryDirectory } from './cluster.js';
-import { type Failure, Script } from './script.js';
+import { freePeers, temporaryDirectory } from './cluster.ts';
+import { type Failure, Script } from './script.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 

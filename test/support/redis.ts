@@ -1,7 +1,7 @@
 /** The installed servers of Redis and Valkey, and a single one on the loopback. `rivals/` starts groups of them. */
 import { spawnSync } from 'node:child_process';
-import { freePort } from './ports.js';
-import { kill, printed, startProgram } from './program.js';
+import { freePort } from './ports.ts';
+import { kill, printed, startProgram } from './program.ts';
 
 /** The reason for skipping tests without redis-server. */
 export const REDIS_MISSING = 'redis-server is not installed (Debian: apt-get install redis-server)';

@@ -2,11 +2,11 @@
  * Names the servers, tools and capabilities that are missing, because their tests would be skipped. `.ci/run` runs this program
  * before the tests. With `CI=true`, it fails if anything is missing.
  */
-import { LINES, nodeOf } from '../release/lines/lines.js';
-import { type Capability, has, PROBES, succeeds } from './capabilities.js';
-import { chromiumPath } from './chromium.js';
-import { missingServers } from './redis.js';
-import { hasS3, S3_MISSING } from './s3.js';
+import { LINES, nodeOf } from '../release/lines/lines.ts';
+import { type Capability, has, PROBES, succeeds } from './capabilities.ts';
+import { chromiumPath } from './chromium.ts';
+import { missingServers } from './redis.ts';
+import { hasS3, S3_MISSING } from './s3.ts';
 
 function problemsOf(name: Capability): string[] {
   // For a user with sudo, `.ci/run` runs the tests that need root separately.

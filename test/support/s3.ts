@@ -3,9 +3,9 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { temporaryDirectory } from './cluster.js';
-import { freePort } from './ports.js';
-import { kill } from './program.js';
+import { temporaryDirectory } from './cluster.ts';
+import { freePort } from './ports.ts';
+import { kill } from './program.ts';
 
 const PROGRAM = process.env.HOLDFAST_TEST_WEED || 'weed';
 const START_TIMEOUT_MS = 60_000;

@@ -1,7 +1,7 @@
 /** Child processes of Node.js whose functions a test or a benchmark calls. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { kill } from './program.js';
+import { kill } from './program.ts';
 
 /** How a script is started. */
 export interface ScriptOptions {

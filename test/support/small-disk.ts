@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { closeSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { temporaryDirectory } from './cluster.js';
-import { PeerProcess } from './processes.js';
+import { temporaryDirectory } from './cluster.ts';
+import { PeerProcess } from './processes.ts';
 
 const unshare = ['unshare', '--user', '--map-root-user', '--mount'];
 

@@ -1,6 +1,6 @@
 /** A TCP proxy in front of a link, for tests that delay, cut, read or change its connections. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { parseAddress } from '../../src/net/address.js';
+import { parseAddress } from '../../src/net/address.ts';
 
 /** Forwards connections to `target`. */
 export class TcpProxy {

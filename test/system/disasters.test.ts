@@ -1,13 +1,13 @@
 /** A short run of `npm run torture -- --disasters`, and proof that its checks can fail. */
 
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { names } from '../../src/cluster/archive/layout.js';
-import type { SeriesArchive } from '../chaos/disasters/archive.js';
-import { Ledger } from '../chaos/disasters/ledger.js';
-import { KINDS } from '../chaos/disasters/run.js';
-import { type Disaster, runSeries } from '../chaos/disasters/series.js';
-import { IS_LONG, repetitions } from '../support/effort.js';
-import { hasS3, S3_ENV, S3Server } from '../support/s3.js';
+import { names } from '../../src/cluster/archive/layout.ts';
+import type { SeriesArchive } from '../chaos/disasters/archive.ts';
+import { Ledger } from '../chaos/disasters/ledger.ts';
+import { KINDS } from '../chaos/disasters/run.ts';
+import { type Disaster, runSeries } from '../chaos/disasters/series.ts';
+import { IS_LONG, repetitions } from '../support/effort.ts';
+import { hasS3, S3_ENV, S3Server } from '../support/s3.ts';
 
 const LONG = { timeout: 600_000 };
 const PLAIN: Disaster = { faults: [], isWarm: true, awaitsFaults: false, afterMs: 300, ending: 'kill' };

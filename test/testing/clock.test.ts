@@ -11,7 +11,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createRedis } from '../../dist/entries/ioredis.js';
 import { Keyspace, type OpenOptions, open } from '../../dist/index.js';
 import { TestClock } from '../../dist/testing/clock/index.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { temporaryDirectory } from '../support/cluster.ts';
 
 const START_MS = Date.parse('2001-02-03T04:05:06Z');
 const HOUR_MS = 3_600_000;

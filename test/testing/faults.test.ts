@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { testRedis } from 'holdfast/testing';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { clientOf } from './clients.js';
+import { clientOf } from './clients.ts';
 
 describe('fail', () => {
   test('replaces the selected commands by an error', async () => {

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { currentRedis, testRedis } from 'holdfast/testing';
 import { Cluster } from 'ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { clientOf } from './clients.js';
+import { clientOf } from './clients.ts';
 
 const connectTlsBeforeRedirect = tls.connect;
 

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { currentRedis, type TestRedis, testRedis } from 'holdfast/testing';
 import { describe, expect, test } from 'vitest';
-import { clientOf } from './clients.js';
+import { clientOf } from './clients.ts';
 
 const LIBRARY = "#!lua name=numbers\nredis.register_function('one', function() return 1 end)";
 

@@ -1,9 +1,9 @@
 /** The questions about whole applications in three processes. */
-import type { Question } from '../../harness/question.js';
-import type { Size } from '../../harness/result.js';
-import { type ContenderName, MAIN_PAIR, SYNCED_PAIR, USUAL, USUAL_AND_VALKEY } from '../../systems/index.js';
-import { available, type Turn, takeTurns } from './contenders.js';
-import { ApplicationFigures, COMMON_METHOD, type Plan, type Subject } from './measure-application.js';
+import type { Question } from '../../harness/question.ts';
+import type { Size } from '../../harness/result.ts';
+import { type ContenderName, MAIN_PAIR, SYNCED_PAIR, USUAL, USUAL_AND_VALKEY } from '../../systems/index.ts';
+import { available, type Turn, takeTurns } from './contenders.ts';
+import { ApplicationFigures, COMMON_METHOD, type Plan, type Subject } from './measure-application.ts';
 
 /** The parameters for one run size. */
 interface Extent extends Plan {

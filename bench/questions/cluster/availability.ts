@@ -1,15 +1,15 @@
 /** Fault benchmarks: how long writes pause, and what is lost, duplicated or stale. */
-import { Machines } from '../../../test/chaos/machines.js';
-import { STEP_MS } from '../../applications/probe.js';
-import type { Context, Question } from '../../harness/question.js';
-import type { Size, System } from '../../harness/result.js';
-import type { Contender } from '../../systems/contender.js';
-import { Deployment } from '../../systems/deployment.js';
-import { type ContenderName, MAIN_PAIR, USUAL, USUAL_AND_VALKEY } from '../../systems/index.js';
-import { available, nameOf } from './contenders.js';
-import { type Fault, type Outcome, runFault } from './faults.js';
-import { cost, latency } from './figures.js';
-import type { Verdict } from './verdict.js';
+import { Machines } from '../../../test/chaos/machines.ts';
+import { STEP_MS } from '../../applications/probe.ts';
+import type { Context, Question } from '../../harness/question.ts';
+import type { Size, System } from '../../harness/result.ts';
+import type { Contender } from '../../systems/contender.ts';
+import { Deployment } from '../../systems/deployment.ts';
+import { type ContenderName, MAIN_PAIR, USUAL, USUAL_AND_VALKEY } from '../../systems/index.ts';
+import { available, nameOf } from './contenders.ts';
+import { type Fault, type Outcome, runFault } from './faults.ts';
+import { cost, latency } from './figures.ts';
+import type { Verdict } from './verdict.ts';
 
 const SYSTEMS: Readonly<Record<Size, readonly ContenderName[]>> = {
   tiny: USUAL_AND_VALKEY,

@@ -1,15 +1,15 @@
 /** Benchmarks the `backup` option: what uploads cost. */
 import { readdirSync } from 'node:fs';
-import { until } from '../../../test/support/until.js';
-import type { Context, Question } from '../../harness/question.js';
-import type { Size } from '../../harness/result.js';
-import { median } from '../../harness/statistics.js';
-import type { Deployment } from '../../systems/deployment.js';
-import { CONTENDERS } from '../../systems/index.js';
-import { takeTurns } from './contenders.js';
-import { bars, cost, rate, table } from './figures.js';
-import { DURATIONS, MANY_CALLERS, writeCosts } from './measure-writes.js';
-import { totalRate, Workload } from './workload.js';
+import { until } from '../../../test/support/until.ts';
+import type { Context, Question } from '../../harness/question.ts';
+import type { Size } from '../../harness/result.ts';
+import { median } from '../../harness/statistics.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import { CONTENDERS } from '../../systems/index.ts';
+import { takeTurns } from './contenders.ts';
+import { bars, cost, rate, table } from './figures.ts';
+import { DURATIONS, MANY_CALLERS, writeCosts } from './measure-writes.ts';
+import { totalRate, Workload } from './workload.ts';
 
 /** The parameters for one run size. Each write sample is long enough to span several uploads. */
 interface Extent {

@@ -1,10 +1,10 @@
 /** Runs a measurement on every installed system. */
-import type { Context } from '../../harness/question.js';
-import { BASELINES } from '../../harness/result.js';
-import type { Contender } from '../../systems/contender.js';
-import { Deployment } from '../../systems/deployment.js';
-import { CONTENDERS, type ContenderName, EVERYSEC_PAIR, SINGLE_PAIR } from '../../systems/index.js';
-import type { Needs } from '../../systems/site.js';
+import type { Context } from '../../harness/question.ts';
+import { BASELINES } from '../../harness/result.ts';
+import type { Contender } from '../../systems/contender.ts';
+import { Deployment } from '../../systems/deployment.ts';
+import { CONTENDERS, type ContenderName, EVERYSEC_PAIR, SINGLE_PAIR } from '../../systems/index.ts';
+import type { Needs } from '../../systems/site.ts';
 
 /** Returns the name of a system in messages. */
 export const nameOf = (contender: Contender): string => contender.describe(3).name;

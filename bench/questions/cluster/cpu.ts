@@ -1,14 +1,14 @@
 /** Benchmarks CPU usage and wake-ups at the load of a typical service, and when that load has stopped. */
-import type { ApplicationName } from '../../applications/index.js';
-import type { Context, Question } from '../../harness/question.js';
-import type { Size, System } from '../../harness/result.js';
-import type { Deployment } from '../../systems/deployment.js';
-import { SINGLE_PAIR, SYNCED_PAIR } from '../../systems/index.js';
-import { anonymousMb, HAS_USAGE } from '../../systems/usage.js';
-import { FEW_WORKERS, measureSetups, processesOf, type Setups, WORKERS } from './contenders.js';
-import { bars, cost, table } from './figures.js';
-import { sampleUsage, type Usage, WAKE_UPS } from './measure-writes.js';
-import { Workload } from './workload.js';
+import type { ApplicationName } from '../../applications/index.ts';
+import type { Context, Question } from '../../harness/question.ts';
+import type { Size, System } from '../../harness/result.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import { SINGLE_PAIR, SYNCED_PAIR } from '../../systems/index.ts';
+import { anonymousMb, HAS_USAGE } from '../../systems/usage.ts';
+import { FEW_WORKERS, measureSetups, processesOf, type Setups, WORKERS } from './contenders.ts';
+import { bars, cost, table } from './figures.ts';
+import { sampleUsage, type Usage, WAKE_UPS } from './measure-writes.ts';
+import { Workload } from './workload.ts';
 
 /** A light load. */
 interface Trickle {

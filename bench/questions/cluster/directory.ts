@@ -1,11 +1,11 @@
 /** Benchmarks `dir` in both `fsync` modes, against rivals that sync as often. */
-import type { Question } from '../../harness/question.js';
-import type { Deployment } from '../../systems/deployment.js';
-import { anonymousMb } from '../../systems/usage.js';
-import { measureEach } from './contenders.js';
-import { bars, cost, rate } from './figures.js';
-import { DURATIONS, warmSamples, warmUpEntries, writeCosts } from './measure-writes.js';
-import { totalRate, Workload } from './workload.js';
+import type { Question } from '../../harness/question.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import { anonymousMb } from '../../systems/usage.ts';
+import { measureEach } from './contenders.ts';
+import { bars, cost, rate } from './figures.ts';
+import { DURATIONS, warmSamples, warmUpEntries, writeCosts } from './measure-writes.ts';
+import { totalRate, Workload } from './workload.ts';
 
 const CALLERS = 16;
 const THROUGHPUT = { id: 'total', title: 'Total throughput', quantity: rate('writes'), summarize: true };

@@ -3,13 +3,13 @@ import { randomInt } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { kill } from '../../../test/support/program.js';
-import { until } from '../../../test/support/until.js';
-import { readJournal } from '../../applications/journal.js';
-import { clockMs } from '../../applications/load.js';
-import type { Mark, Point } from '../../harness/result.js';
-import type { Deployment } from '../../systems/deployment.js';
-import { judge, longestPause, type Verdict, writeRates, writtenKeys } from './verdict.js';
+import { kill } from '../../../test/support/program.ts';
+import { until } from '../../../test/support/until.ts';
+import { readJournal } from '../../applications/journal.ts';
+import { clockMs } from '../../applications/load.ts';
+import type { Mark, Point } from '../../harness/result.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import { judge, longestPause, type Verdict, writeRates, writtenKeys } from './verdict.ts';
 
 /** The load runs this long before a fault, after the failover, and after the end of the fault. */
 const CALM_MS = 250;

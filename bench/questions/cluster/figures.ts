@@ -1,7 +1,7 @@
 /** Figures that are built incrementally, so that an interrupted run keeps its partial results. */
-import type { Context } from '../../harness/question.js';
-import type { Bars, Quantity, System, Table } from '../../harness/result.js';
-import { median } from '../../harness/statistics.js';
+import type { Context } from '../../harness/question.ts';
+import type { Bars, Quantity, System, Table } from '../../harness/result.ts';
+import { median } from '../../harness/statistics.ts';
 
 /** Describes a latency in milliseconds. */
 export const latency = (name: string): Quantity => ({ name, unit: 'ms', better: 'lower', log: true });

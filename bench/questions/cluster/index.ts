@@ -1,18 +1,18 @@
 /** The questions about several processes, in the order of the report. */
-import type { Question } from '../../harness/question.js';
-import { applications, typicalRequest, ycsb } from './applications.js';
-import { availability } from './availability.js';
-import { backup } from './backup.js';
-import { cpuQuestions } from './cpu.js';
-import { directoryQuestions } from './directory.js';
-import { ioredisQuestions } from './ioredis.js';
-import { peers } from './peers.js';
-import { writesBesideReaders } from './reads-and-writes.js';
-import { port, queueThroughput } from './redis-clients.js';
-import { sharedDirectory } from './shared-directory.js';
-import { stalls } from './stalls.js';
-import { start } from './start.js';
-import { encryptedWrites, manyWrites, shardedWrites, singleWrite, syncedWrites } from './writes.js';
+import type { Question } from '../../harness/question.ts';
+import { applications, typicalRequest, ycsb } from './applications.ts';
+import { availability } from './availability.ts';
+import { backup } from './backup.ts';
+import { cpuQuestions } from './cpu.ts';
+import { directoryQuestions } from './directory.ts';
+import { ioredisQuestions } from './ioredis.ts';
+import { peers } from './peers.ts';
+import { writesBesideReaders } from './reads-and-writes.ts';
+import { port, queueThroughput } from './redis-clients.ts';
+import { sharedDirectory } from './shared-directory.ts';
+import { stalls } from './stalls.ts';
+import { start } from './start.ts';
+import { encryptedWrites, manyWrites, shardedWrites, singleWrite, syncedWrites } from './writes.ts';
 
 /** All questions of this folder. */
 export const clusterQuestions: readonly Question[] = [

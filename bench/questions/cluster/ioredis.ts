@@ -1,15 +1,15 @@
 /** Benchmarks unchanged ioredis code on one machine: workers on one directory, or clients of one Redis server. */
-import type { ApplicationName } from '../../applications/index.js';
-import type { Load } from '../../applications/load.js';
-import { AWAITED_AT_A_TIME } from '../../applications/queue.js';
-import type { Context, Question } from '../../harness/question.js';
-import type { Size } from '../../harness/result.js';
-import type { Deployment } from '../../systems/deployment.js';
-import { SINGLE_PAIR } from '../../systems/index.js';
-import { FEW_WORKERS, measureSetups, processesOf, WORKERS } from './contenders.js';
-import { bars, latency, rate } from './figures.js';
-import { DURATIONS, ROUNDS, writeCosts } from './measure-writes.js';
-import { type Phase, slowestMs, totalRate, Workload } from './workload.js';
+import type { ApplicationName } from '../../applications/index.ts';
+import type { Load } from '../../applications/load.ts';
+import { AWAITED_AT_A_TIME } from '../../applications/queue.ts';
+import type { Context, Question } from '../../harness/question.ts';
+import type { Size } from '../../harness/result.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import { SINGLE_PAIR } from '../../systems/index.ts';
+import { FEW_WORKERS, measureSetups, processesOf, WORKERS } from './contenders.ts';
+import { bars, latency, rate } from './figures.ts';
+import { DURATIONS, ROUNDS, writeCosts } from './measure-writes.ts';
+import { type Phase, slowestMs, totalRate, Workload } from './workload.ts';
 
 /** How long each load runs. */
 interface Plan {

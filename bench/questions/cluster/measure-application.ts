@@ -1,12 +1,12 @@
 /** The measurement that all applications share: cold, at full speed, warm, and at rising rates. */
-import type { ApplicationName } from '../../applications/index.js';
-import { EARLY_MS } from '../../applications/load.js';
-import type { Context } from '../../harness/question.js';
-import type { Curve, Point, System } from '../../harness/result.js';
-import type { Deployment } from '../../systems/deployment.js';
-import { HAS_USAGE, residentMb } from '../../systems/usage.js';
-import { bars, cost, latency, rate, table } from './figures.js';
-import { cpuPerRequestMs, slowestMs, slowestRate, totalRate, Workload } from './workload.js';
+import type { ApplicationName } from '../../applications/index.ts';
+import { EARLY_MS } from '../../applications/load.ts';
+import type { Context } from '../../harness/question.ts';
+import type { Curve, Point, System } from '../../harness/result.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import { HAS_USAGE, residentMb } from '../../systems/usage.ts';
+import { bars, cost, latency, rate, table } from './figures.ts';
+import { cpuPerRequestMs, slowestMs, slowestRate, totalRate, Workload } from './workload.ts';
 
 /** In-flight requests per process at full speed. */
 const IN_FLIGHT = 8;

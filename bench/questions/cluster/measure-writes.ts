@@ -1,12 +1,12 @@
 /** Shared by the write benchmarks: durations, warm-up and the cost table. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { clockMs } from '../../applications/load.js';
-import type { Context } from '../../harness/question.js';
-import type { Size, System } from '../../harness/result.js';
-import type { Deployment } from '../../systems/deployment.js';
-import { watchCpu, watchWakeUps } from '../../systems/usage.js';
-import { cost, table } from './figures.js';
-import { type Phase, perRequest, requestsIn, type Workload } from './workload.js';
+import { clockMs } from '../../applications/load.ts';
+import type { Context } from '../../harness/question.ts';
+import type { Size, System } from '../../harness/result.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import { watchCpu, watchWakeUps } from '../../systems/usage.ts';
+import { cost, table } from './figures.ts';
+import { type Phase, perRequest, requestsIn, type Workload } from './workload.ts';
 
 /** In-flight writes per process in throughput benchmarks. */
 export const MANY_CALLERS = 64;

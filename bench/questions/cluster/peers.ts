@@ -1,12 +1,12 @@
 /** The question about clusters of 3, 5 and 7 machines. */
-import type { Question } from '../../harness/question.js';
-import type { Size } from '../../harness/result.js';
-import type { Deployment } from '../../systems/deployment.js';
-import type { ContenderName } from '../../systems/index.js';
-import { residentMb } from '../../systems/usage.js';
-import { available, takeTurns } from './contenders.js';
-import { bars, cost, latency, table } from './figures.js';
-import { cpuPerRequestMs, slowestMs, Workload } from './workload.js';
+import type { Question } from '../../harness/question.ts';
+import type { Size } from '../../harness/result.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import type { ContenderName } from '../../systems/index.ts';
+import { residentMb } from '../../systems/usage.ts';
+import { available, takeTurns } from './contenders.ts';
+import { bars, cost, latency, table } from './figures.ts';
+import { cpuPerRequestMs, slowestMs, Workload } from './workload.ts';
 
 const CLUSTER_SIZES = [3, 5, 7];
 /**

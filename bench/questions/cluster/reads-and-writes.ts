@@ -1,11 +1,11 @@
 /** Benchmarks how follower reads slow down writes, even on different keys. */
-import type { Question } from '../../harness/question.js';
-import type { Deployment } from '../../systems/deployment.js';
-import type { ContenderName } from '../../systems/index.js';
-import { available, type Turn, takeTurns } from './contenders.js';
-import { bars, latency, rate } from './figures.js';
-import { MANY_CALLERS, warmSamples, writeCosts } from './measure-writes.js';
-import { type Phase, slowestMs, totalRate, Workload } from './workload.js';
+import type { Question } from '../../harness/question.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import type { ContenderName } from '../../systems/index.ts';
+import { available, type Turn, takeTurns } from './contenders.ts';
+import { bars, latency, rate } from './figures.ts';
+import { MANY_CALLERS, warmSamples, writeCosts } from './measure-writes.ts';
+import { type Phase, slowestMs, totalRate, Workload } from './workload.ts';
 
 /** Enough reads for a follower to keep its read lease, but few enough to leave the CPU to the writes. */
 const READS_PER_SECOND = 500;

@@ -1,13 +1,13 @@
 /** Benchmarks programs written for Redis: redis-benchmark against the RESP server, and BullMQ. */
 
-import { toolOf } from '../../../test/support/redis.js';
-import { JOBS_AT_A_TIME } from '../../applications/queue.js';
-import type { Question } from '../../harness/question.js';
-import type { Size } from '../../harness/result.js';
-import type { Deployment } from '../../systems/deployment.js';
-import { type ContenderName, MAIN_PAIR, SYNCED_PAIR } from '../../systems/index.js';
-import { measureEach } from './contenders.js';
-import { bars, rate } from './figures.js';
+import { toolOf } from '../../../test/support/redis.ts';
+import { JOBS_AT_A_TIME } from '../../applications/queue.ts';
+import type { Question } from '../../harness/question.ts';
+import type { Size } from '../../harness/result.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import { type ContenderName, MAIN_PAIR, SYNCED_PAIR } from '../../systems/index.ts';
+import { measureEach } from './contenders.ts';
+import { bars, rate } from './figures.ts';
 
 const KEYS = 10_000;
 const PIPELINE = 16;

@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
-import { serve } from '../../../test/support/script.js';
-import { fill } from '../../applications/data.js';
+import { serve } from '../../../test/support/script.ts';
+import { fill } from '../../applications/data.ts';
 
 /** Read only the first keys, so that the working set fits the CPU cache equally well in every process. */
 const READ_KEYS = 1_000;

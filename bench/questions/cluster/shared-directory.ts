@@ -1,13 +1,13 @@
 /** The question about workers that open the same directory. */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Script } from '../../../test/support/script.js';
-import { until } from '../../../test/support/until.js';
-import { holdfastVersion } from '../../harness/machine.js';
-import type { Question } from '../../harness/question.js';
-import type { Size, System } from '../../harness/result.js';
-import { bars, cost, rate } from './figures.js';
-import type { WorkerFunctions } from './shared-directory-worker.js';
+import { Script } from '../../../test/support/script.ts';
+import { until } from '../../../test/support/until.ts';
+import { holdfastVersion } from '../../harness/machine.ts';
+import type { Question } from '../../harness/question.ts';
+import type { Size, System } from '../../harness/result.ts';
+import { bars, cost, rate } from './figures.ts';
+import type { WorkerFunctions } from './shared-directory-worker.ts';
 
 type Worker = Script<WorkerFunctions>;
 

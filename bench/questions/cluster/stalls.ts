@@ -1,13 +1,13 @@
 /** Benchmarks how long slow operations on a large store stall the HTTP servers that share its processes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Api, CACHE_SHARE, OPERATION_NAMES } from '../../applications/slow-operations.js';
-import type { Context, Question } from '../../harness/question.js';
-import type { System } from '../../harness/result.js';
-import type { ApplicationProcess, Deployment } from '../../systems/deployment.js';
-import { HttpLoad } from '../process/http-load.js';
-import { counted } from '../process/measuring.js';
-import { measureEach } from './contenders.js';
-import { bars, cost, latency, table } from './figures.js';
+import { type Api, CACHE_SHARE, OPERATION_NAMES } from '../../applications/slow-operations.ts';
+import type { Context, Question } from '../../harness/question.ts';
+import type { System } from '../../harness/result.ts';
+import type { ApplicationProcess, Deployment } from '../../systems/deployment.ts';
+import { HttpLoad } from '../process/http-load.ts';
+import { counted } from '../process/measuring.ts';
+import { measureEach } from './contenders.ts';
+import { bars, cost, latency, table } from './figures.ts';
 
 /** `calmMs` is the duration of the warm-up, and of each measurement without an operation. */
 const PLANS = {

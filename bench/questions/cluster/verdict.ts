@@ -1,6 +1,6 @@
 /** Analyses the journals from one fault. The functions are pure, so tests can feed them known histories. */
-import type { JournalEntry } from '../../applications/journal.js';
-import type { Point } from '../../harness/result.js';
+import type { JournalEntry } from '../../applications/journal.ts';
+import type { Point } from '../../harness/result.ts';
 
 /** One process's entries, in the order written. */
 export type Journal = readonly JournalEntry[];

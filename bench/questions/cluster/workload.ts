@@ -1,12 +1,12 @@
 /** An application that runs in all processes of a deployment, and the figures of its slowest process. */
 
-import { until } from '../../../test/support/until.js';
-import type { Tally } from '../../applications/application.js';
-import type { ApplicationName } from '../../applications/index.js';
-import { clockMs, type Load } from '../../applications/load.js';
-import { quantile } from '../../harness/statistics.js';
-import type { ApplicationProcess, Deployment } from '../../systems/deployment.js';
-import { watchCpu, watchWakeUps, watchWriteCalls } from '../../systems/usage.js';
+import { until } from '../../../test/support/until.ts';
+import type { Tally } from '../../applications/application.ts';
+import type { ApplicationName } from '../../applications/index.ts';
+import { clockMs, type Load } from '../../applications/load.ts';
+import { quantile } from '../../harness/statistics.ts';
+import type { ApplicationProcess, Deployment } from '../../systems/deployment.ts';
+import { watchCpu, watchWakeUps, watchWriteCalls } from '../../systems/usage.ts';
 
 const DELIVERY_POLL_MS = 5;
 /**

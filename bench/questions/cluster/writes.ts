@@ -1,10 +1,10 @@
 /** The questions about writes: one at a time, and many from all processes. */
 
-import type { Context, Question } from '../../harness/question.js';
-import type { Deployment } from '../../systems/deployment.js';
-import { type ContenderName, MAIN_PAIR, SYNCED_PAIR } from '../../systems/index.js';
-import { available, measureEach, type Turn, takeTurns } from './contenders.js';
-import { bars, cost, latency, rate, table } from './figures.js';
+import type { Context, Question } from '../../harness/question.ts';
+import type { Deployment } from '../../systems/deployment.ts';
+import { type ContenderName, MAIN_PAIR, SYNCED_PAIR } from '../../systems/index.ts';
+import { available, measureEach, type Turn, takeTurns } from './contenders.ts';
+import { bars, cost, latency, rate, table } from './figures.ts';
 import {
   DURATIONS,
   MANY_CALLERS,
@@ -13,8 +13,8 @@ import {
   warmSamples,
   warmUpEntries,
   writeCosts,
-} from './measure-writes.js';
-import { slowestMs, slowestRate, totalRate, Workload } from './workload.js';
+} from './measure-writes.ts';
+import { slowestMs, slowestRate, totalRate, Workload } from './workload.ts';
 
 /** V8 has optimized little of the code during these writes. */
 const FIRST_WRITES = 800;

@@ -1,13 +1,13 @@
 /** How the time of each command grows with its data, in holdfast and in Redis. */
 import { join } from 'node:path';
-import type { Context, Question } from '../../harness/question.js';
-import type { System, TableRow } from '../../harness/result.js';
-import { cost } from '../cluster/figures.js';
-import { availableServers, counted, withServer } from '../process/measuring.js';
-import { SYSTEMS } from '../process/systems.js';
-import { casesOf, FIXTURES, type Fixture } from './cases.js';
-import { fill, measure } from './measure.js';
-import { holdfastTarget, redisTarget, type Target } from './targets.js';
+import type { Context, Question } from '../../harness/question.ts';
+import type { System, TableRow } from '../../harness/result.ts';
+import { cost } from '../cluster/figures.ts';
+import { availableServers, counted, withServer } from '../process/measuring.ts';
+import { SYSTEMS } from '../process/systems.ts';
+import { casesOf, FIXTURES, type Fixture } from './cases.ts';
+import { fill, measure } from './measure.ts';
+import { holdfastTarget, redisTarget, type Target } from './targets.ts';
 
 const PLANS = {
   tiny: { sizeMax: 2_000, divisors: [1], rounds: 1 },

@@ -1,6 +1,6 @@
 /** Fills a store with a fixture, and times its cases. */
-import { casesOf, type Fixture } from './cases.js';
-import type { Argv, Target } from './targets.js';
+import { casesOf, type Fixture } from './cases.ts';
+import type { Argv, Target } from './targets.ts';
 
 const SMALL_SETS = 200;
 /** Quick cases are repeated until a round takes about this long, because Redis counts whole microseconds. */

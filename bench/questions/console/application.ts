@@ -1,12 +1,12 @@
 /** An application with a large store and a console. It records the delays of its event loop. */
 import { open, type Store } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
-import { serve } from '../../../test/support/script.js';
-import { fill } from '../../applications/data.js';
-import { LoopWatch, longestDelayMs } from '../../harness/loop-watch.js';
-import type { Entry } from '../../systems/clients/client.js';
-import { valueAt } from '../process/data.js';
-import { keyAt, LARGE_KEYS, type Sizes } from './data.js';
+import { serve } from '../../../test/support/script.ts';
+import { fill } from '../../applications/data.ts';
+import { LoopWatch, longestDelayMs } from '../../harness/loop-watch.ts';
+import type { Entry } from '../../systems/clients/client.ts';
+import { valueAt } from '../process/data.ts';
+import { keyAt, LARGE_KEYS, type Sizes } from './data.ts';
 
 const ELEMENT_BYTES = 100;
 

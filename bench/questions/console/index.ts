@@ -6,18 +6,18 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Redis } from 'ioredis';
-import type { Client } from '../../../test/console/support.js';
-import { kill } from '../../../test/support/program.js';
-import { Script } from '../../../test/support/script.js';
-import { expectEqual } from '../../applications/application.js';
-import { compiled } from '../../harness/compile.js';
-import { holdfastVersion } from '../../harness/machine.js';
-import type { Context, Question } from '../../harness/question.js';
-import type { System } from '../../harness/result.js';
-import { bars, cost } from '../cluster/figures.js';
-import { counted, fits } from '../process/measuring.js';
-import type { ApplicationFunctions } from './application.js';
-import { LARGE_KEYS, type Sizes } from './data.js';
+import type { Client } from '../../../test/console/support.ts';
+import { kill } from '../../../test/support/program.ts';
+import { Script } from '../../../test/support/script.ts';
+import { expectEqual } from '../../applications/application.ts';
+import { compiled } from '../../harness/compile.ts';
+import { holdfastVersion } from '../../harness/machine.ts';
+import type { Context, Question } from '../../harness/question.ts';
+import type { System } from '../../harness/result.ts';
+import { bars, cost } from '../cluster/figures.ts';
+import { counted, fits } from '../process/measuring.ts';
+import type { ApplicationFunctions } from './application.ts';
+import { LARGE_KEYS, type Sizes } from './data.ts';
 
 const CLI = fileURLToPath(new URL('../../../dist/cli/main.js', import.meta.url));
 const LARGE = { keys: 1_000_000, valueBytes: 100e6 };
@@ -78,7 +78,7 @@ async function measureKeys(context: Context, application: Script<ApplicationFunc
     quantity: cost('longest stall', 'ms'),
   });
   // Import lazily: every question's process loads this file, but only this question needs the package.
-  const { Client } = await import('../../../test/console/support.js');
+  const { Client } = await import('../../../test/console/support.ts');
   context.progress('filling the store');
   const page = new Client(await application.call('open', plan));
   // Each open page receives the state of the store. This stream fails when the application is stopped.

@@ -1,8 +1,8 @@
 /** Benchmarks the latency of individual in-process calls. */
-import type { Question } from '../../harness/question.js';
-import { buildFloor } from './floor.js';
-import { availableStores, counted, Samples, withStore } from './measuring.js';
-import { SYSTEMS } from './systems.js';
+import type { Question } from '../../harness/question.ts';
+import { buildFloor } from './floor.ts';
+import { availableStores, counted, Samples, withStore } from './measuring.ts';
+import { SYSTEMS } from './systems.ts';
 
 const PLANS = {
   tiny: { keys: 1_000, calls: 1_000, rounds: 1 },

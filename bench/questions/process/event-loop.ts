@@ -1,14 +1,14 @@
 /** Benchmarks how much a large store stalls an HTTP server in the same process. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Script } from '../../../test/support/script.js';
-import { type LoopRecord, longestDelayMs } from '../../harness/loop-watch.js';
-import type { Context, Question } from '../../harness/question.js';
-import type { System } from '../../harness/result.js';
-import { quantile } from '../../harness/statistics.js';
-import { HttpLoad, type Request } from './http-load.js';
-import { counted, fits, withStore } from './measuring.js';
-import type { StoreFunctions } from './store-process.js';
-import { SYSTEMS } from './systems.js';
+import type { Script } from '../../../test/support/script.ts';
+import { type LoopRecord, longestDelayMs } from '../../harness/loop-watch.ts';
+import type { Context, Question } from '../../harness/question.ts';
+import type { System } from '../../harness/result.ts';
+import { quantile } from '../../harness/statistics.ts';
+import { HttpLoad, type Request } from './http-load.ts';
+import { counted, fits, withStore } from './measuring.ts';
+import type { StoreFunctions } from './store-process.ts';
+import { SYSTEMS } from './systems.ts';
 
 const PLANS = {
   tiny: { keys: 2_000, seconds: 0.3, warmSeconds: 0.05, names: ['keyspace', 'map'] },

@@ -1,9 +1,9 @@
 /** The time to save all data to a file, and to load it. */
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Context, Question } from '../../harness/question.js';
-import { availableServers, counted, Samples, type Server, withServer, withStore } from './measuring.js';
-import { SYSTEMS } from './systems.js';
+import type { Context, Question } from '../../harness/question.ts';
+import { availableServers, counted, Samples, type Server, withServer, withStore } from './measuring.ts';
+import { SYSTEMS } from './systems.ts';
 
 const PLANS = {
   tiny: { keys: 1_000, rounds: 1 },

@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Context } from '../../harness/question.js';
-import { FLOOR_FILE } from './stores.js';
-import { SYSTEMS } from './systems.js';
+import type { Context } from '../../harness/question.ts';
+import { FLOOR_FILE } from './stores.ts';
+import { SYSTEMS } from './systems.ts';
 
 const require = createRequire(import.meta.url);
 const SOURCE = fileURLToPath(new URL('./floor.cc', import.meta.url));

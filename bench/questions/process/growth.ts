@@ -1,9 +1,9 @@
 /** How calls and memory change with the number of keys. */
-import type { Context, Question } from '../../harness/question.js';
-import type { Curve, Point } from '../../harness/result.js';
-import { availableStores, counted, fits, withStore } from './measuring.js';
-import type { StoreName } from './stores.js';
-import { SYSTEMS } from './systems.js';
+import type { Context, Question } from '../../harness/question.ts';
+import type { Curve, Point } from '../../harness/result.ts';
+import { availableStores, counted, fits, withStore } from './measuring.ts';
+import type { StoreName } from './stores.ts';
+import { SYSTEMS } from './systems.ts';
 
 const PLANS = {
   tiny: { sizes: [2_000], calls: 1_000 },

@@ -1,7 +1,7 @@
 /** Sends HTTP requests for as long as some other work takes. */
 import { Agent, get } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { drawIndices } from './data.js';
+import { drawIndices } from './data.ts';
 
 const CONNECTIONS = 64;
 

@@ -1,10 +1,10 @@
 /** The questions about a store in one process. */
-import type { Question } from '../../harness/question.js';
-import { calls } from './calls.js';
-import { eventLoop } from './event-loop.js';
-import { files } from './files.js';
-import { growth } from './growth.js';
-import { memory } from './memory.js';
+import type { Question } from '../../harness/question.ts';
+import { calls } from './calls.ts';
+import { eventLoop } from './event-loop.ts';
+import { files } from './files.ts';
+import { growth } from './growth.ts';
+import { memory } from './memory.ts';
 
 /** In the order of the report. */
 export const processQuestions: readonly Question[] = [calls, memory, files, growth, eventLoop];

@@ -3,15 +3,15 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
-import { startRedis } from '../../../test/support/redis.js';
-import { Script } from '../../../test/support/script.js';
-import { compiled } from '../../harness/compile.js';
-import type { Context } from '../../harness/question.js';
-import type { Bar, System } from '../../harness/result.js';
-import { serverOf } from '../../systems/redis-server.js';
-import type { StoreFunctions } from './store-process.js';
-import type { StoreName } from './stores.js';
-import { SYSTEMS } from './systems.js';
+import { startRedis } from '../../../test/support/redis.ts';
+import { Script } from '../../../test/support/script.ts';
+import { compiled } from '../../harness/compile.ts';
+import type { Context } from '../../harness/question.ts';
+import type { Bar, System } from '../../harness/result.ts';
+import { serverOf } from '../../systems/redis-server.ts';
+import type { StoreFunctions } from './store-process.ts';
+import type { StoreName } from './stores.ts';
+import { SYSTEMS } from './systems.ts';
 
 const PROGRAM = new URL('./store-process.ts', import.meta.url);
 /** More than any of the stores needs for a key, with room for its garbage. */

@@ -2,8 +2,8 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import type { Script } from '../../../test/support/script.js';
-import type { Question } from '../../harness/question.js';
+import type { Script } from '../../../test/support/script.ts';
+import type { Question } from '../../harness/question.ts';
 import {
   availableServers,
   availableStores,
@@ -12,9 +12,9 @@ import {
   type Server,
   withServer,
   withStore,
-} from './measuring.js';
-import type { StoreFunctions } from './store-process.js';
-import { SYSTEMS } from './systems.js';
+} from './measuring.ts';
+import type { StoreFunctions } from './store-process.ts';
+import { SYSTEMS } from './systems.ts';
 
 const PLANS = {
   tiny: { keys: 1_000, shapes: ['records'], rounds: 1 },

@@ -1,6 +1,6 @@
 /** Timed loops of calls on a store. Each process has one store, so V8 optimizes the loops for that store alone. */
-import { check, drawIndices, keyAt, recordAt, valueAt } from './data.js';
-import type { LocalStore } from './stores.js';
+import { check, drawIndices, keyAt, recordAt, valueAt } from './data.ts';
+import type { LocalStore } from './stores.ts';
 
 /** The number of calls between clock readings, and per lmdb transaction. */
 export const BLOCK = 1_000;

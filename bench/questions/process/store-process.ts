@@ -5,11 +5,11 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { serve } from '../../../test/support/script.js';
-import { LoopWatch, longestDelayMs } from '../../harness/loop-watch.js';
-import { check, keyAt, valueAt } from './data.js';
-import { BLOCK, fill, type Operation, type Shape, time } from './operations.js';
-import { type LocalStore, STORES, type StoreName } from './stores.js';
+import { serve } from '../../../test/support/script.ts';
+import { LoopWatch, longestDelayMs } from '../../harness/loop-watch.ts';
+import { check, keyAt, valueAt } from './data.ts';
+import { BLOCK, fill, type Operation, type Shape, time } from './operations.ts';
+import { type LocalStore, STORES, type StoreName } from './stores.ts';
 
 /** After a GC, V8 releases freed pages to the OS in the background. */
 const RELEASE_MS = 100;

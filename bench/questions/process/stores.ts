@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
-import { type Fields, valueAt } from './data.js';
+import { type Fields, valueAt } from './data.ts';
 
 type Eventually<T> = T | Promise<T>;
 

@@ -1,7 +1,7 @@
 /** How the report describes the in-process stores. */
-import { holdfastVersion, packageVersion } from '../../harness/machine.js';
-import type { System } from '../../harness/result.js';
-import type { StoreName } from './stores.js';
+import { holdfastVersion, packageVersion } from '../../harness/machine.ts';
+import type { System } from '../../harness/result.ts';
+import type { StoreName } from './stores.ts';
 
 const IN_PROCESS = "in one process's memory";
 

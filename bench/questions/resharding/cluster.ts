@@ -1,12 +1,12 @@
 /** What the `resharding` question needs from a system that can grow and shrink. */
 
-import { Script } from '../../../test/support/script.js';
-import { until } from '../../../test/support/until.js';
-import { compiled } from '../../harness/compile.js';
-import type { System } from '../../harness/result.js';
-import type { Connection } from '../../systems/clients/client.js';
-import type { Site } from '../../systems/site.js';
-import type { ProcessFunctions } from './process.js';
+import { Script } from '../../../test/support/script.ts';
+import { until } from '../../../test/support/until.ts';
+import { compiled } from '../../harness/compile.ts';
+import type { System } from '../../harness/result.ts';
+import type { Connection } from '../../systems/clients/client.ts';
+import type { Site } from '../../systems/site.ts';
+import type { ProcessFunctions } from './process.ts';
 
 /** The machines that stay, and run the applications. */
 export const STAYING = ['a', 'b', 'c'];

@@ -1,8 +1,8 @@
 /** The keys of one application process. It alone writes them, so it knows the exact value of each. */
 import { createHash } from 'node:crypto';
-import type { Place } from '../../applications/application.js';
-import { atFullSpeed } from '../../applications/load.js';
-import type { SharedCommands } from '../../systems/clients/client.js';
+import type { Place } from '../../applications/application.ts';
+import { atFullSpeed } from '../../applications/load.ts';
+import type { SharedCommands } from '../../systems/clients/client.ts';
 
 /** The length of each value. */
 export const VALUE_BYTES = 1_000;

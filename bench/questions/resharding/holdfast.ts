@@ -1,8 +1,8 @@
 /** holdfast with partial replication. `store.members` moves the shards. */
-import { holdfastVersion } from '../../harness/machine.js';
-import { majorityOf } from '../../systems/contender.js';
-import { SECRET } from '../../systems/holdfast.js';
-import type { Site } from '../../systems/site.js';
+import { holdfastVersion } from '../../harness/machine.ts';
+import { majorityOf } from '../../systems/contender.ts';
+import { SECRET } from '../../systems/holdfast.ts';
+import type { Site } from '../../systems/site.ts';
 import {
   type Cluster,
   COPIES,
@@ -11,7 +11,7 @@ import {
   type Resizable,
   STAYING,
   untilStepEnds,
-} from './cluster.js';
+} from './cluster.ts';
 
 const SHARDS = 16;
 
@@ -54,8 +54,8 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
     shareOf: async (machine) => (await heldOn(machine)).length / SHARDS,
     async holds(machine) {
       // Import lazily: every question's process loads this file, and most don't need the addon.
-      const { native } = await import('../../../src/native/addon.js');
-      const { shardOfSlot } = await import('../../../src/engine/router.js');
+      const { native } = await import('../../../src/native/addon.ts');
+      const { shardOfSlot } = await import('../../../src/engine/router.ts');
       const held = await heldOn(machine);
       return (tag) => held.includes(shardOfSlot(native.slotOf(tag), SHARDS));
     },

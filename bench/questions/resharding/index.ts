@@ -1,18 +1,18 @@
 /** The question about a cluster that grows from three machines to six and shrinks again, under load. */
 import { totalmem } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { clockMs } from '../../applications/load.js';
-import type { Context, Question } from '../../harness/question.js';
-import type { Size, System } from '../../harness/result.js';
-import { quantile } from '../../harness/statistics.js';
-import { Site } from '../../systems/site.js';
-import { residentMb } from '../../systems/usage.js';
-import { bars, cost, latency, rate, table } from '../cluster/figures.js';
-import { type Cluster, COPIES, JOINING, Processes, STAYING } from './cluster.js';
-import { GROUP_KEYS, tagOf, VALUE_BYTES } from './data.js';
-import { holdfast } from './holdfast.js';
-import { redis } from './redis.js';
-import { ARRIVALS_PER_SECOND, CALLERS } from './traffic.js';
+import { clockMs } from '../../applications/load.ts';
+import type { Context, Question } from '../../harness/question.ts';
+import type { Size, System } from '../../harness/result.ts';
+import { quantile } from '../../harness/statistics.ts';
+import { Site } from '../../systems/site.ts';
+import { residentMb } from '../../systems/usage.ts';
+import { bars, cost, latency, rate, table } from '../cluster/figures.ts';
+import { type Cluster, COPIES, JOINING, Processes, STAYING } from './cluster.ts';
+import { GROUP_KEYS, tagOf, VALUE_BYTES } from './data.ts';
+import { holdfast } from './holdfast.ts';
+import { redis } from './redis.ts';
+import { ARRIVALS_PER_SECOND, CALLERS } from './traffic.ts';
 
 const MACHINES = [...STAYING, ...JOINING];
 const MEMORY_POLL_MS = 100;

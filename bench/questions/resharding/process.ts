@@ -1,14 +1,14 @@
 /** An application process for the `resharding` question. With holdfast, it is also a peer. */
-import type { SeededRandom } from '../../../test/support/random.js';
-import { serve } from '../../../test/support/script.js';
-import type { Place } from '../../applications/application.js';
-import { randomFor } from '../../applications/data.js';
-import { atFullSpeed } from '../../applications/load.js';
-import { median } from '../../harness/statistics.js';
-import type { Client, Connection } from '../../systems/clients/client.js';
-import { connect } from '../../systems/clients/connect.js';
-import { GROUP_KEYS, OwnKeys } from './data.js';
-import { Traffic } from './traffic.js';
+import type { SeededRandom } from '../../../test/support/random.ts';
+import { serve } from '../../../test/support/script.ts';
+import type { Place } from '../../applications/application.ts';
+import { randomFor } from '../../applications/data.ts';
+import { atFullSpeed } from '../../applications/load.ts';
+import { median } from '../../harness/statistics.ts';
+import type { Client, Connection } from '../../systems/clients/client.ts';
+import { connect } from '../../systems/clients/connect.ts';
+import { GROUP_KEYS, OwnKeys } from './data.ts';
+import { Traffic } from './traffic.ts';
 
 const state: { client?: Client; keys?: OwnKeys; random?: SeededRandom; traffic?: Traffic } = {};
 

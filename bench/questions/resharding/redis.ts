@@ -2,18 +2,18 @@
  * Redis Cluster with as many copies as holdfast. Each machine has a master, and a replica of the two other masters of its
  * group of three machines. Atomic slot migration moves half of each old master's slots to a new master, and back.
  */
-import { kill } from '../../../test/support/program.js';
+import { kill } from '../../../test/support/program.ts';
 import {
   assignSlots,
   type ClusterNodes,
   replicate,
   SLOTS,
   untilServing,
-} from '../../../test/support/rivals/redis-cluster.js';
-import type { RedisServer } from '../../../test/support/rivals/redis-server.js';
-import { newCluster } from '../../systems/redis-cluster.js';
-import { missingProgram, serverOf } from '../../systems/redis-server.js';
-import type { Site } from '../../systems/site.js';
+} from '../../../test/support/rivals/redis-cluster.ts';
+import type { RedisServer } from '../../../test/support/rivals/redis-server.ts';
+import { newCluster } from '../../systems/redis-cluster.ts';
+import { missingProgram, serverOf } from '../../systems/redis-server.ts';
+import type { Site } from '../../systems/site.ts';
 import {
   type Cluster,
   COPIES,
@@ -22,7 +22,7 @@ import {
   type Resizable,
   STAYING,
   untilStepEnds,
-} from './cluster.js';
+} from './cluster.ts';
 
 const SETTINGS = [
   // holdfast needs a directory for partial replication, so both systems write a log and sync it once a second.

@@ -1,9 +1,9 @@
 /** One process's load for the duration of a step. Unlike other loads, it continues after a failed call. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { SeededRandom } from '../../../test/support/random.js';
-import { clockMs, follow } from '../../applications/load.js';
-import type { Client } from '../../systems/clients/client.js';
-import { GROUP_KEYS, type OwnKeys } from './data.js';
+import type { SeededRandom } from '../../../test/support/random.ts';
+import { clockMs, follow } from '../../applications/load.ts';
+import type { Client } from '../../systems/clients/client.ts';
+import { GROUP_KEYS, type OwnKeys } from './data.ts';
 
 /** Full-speed callers per process, which measure throughput. */
 export const CALLERS = 4;

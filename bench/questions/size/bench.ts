@@ -2,18 +2,18 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { OpenOptions } from 'holdfast';
-import { ServerHosts } from '../../../test/support/rivals/hosts.js';
-import { RedisServer } from '../../../test/support/rivals/redis-server.js';
-import { Script } from '../../../test/support/script.js';
-import { until } from '../../../test/support/until.js';
-import { compiled } from '../../harness/compile.js';
-import { holdfastVersion } from '../../harness/machine.js';
-import type { Context } from '../../harness/question.js';
-import type { Size, System } from '../../harness/result.js';
-import { missingProgram, serverOf } from '../../systems/redis-server.js';
-import { peakMb, residentMb } from '../../systems/usage.js';
-import { cost, table } from '../cluster/figures.js';
-import type { WorkerFunctions } from './worker.js';
+import { ServerHosts } from '../../../test/support/rivals/hosts.ts';
+import { RedisServer } from '../../../test/support/rivals/redis-server.ts';
+import { Script } from '../../../test/support/script.ts';
+import { until } from '../../../test/support/until.ts';
+import { compiled } from '../../harness/compile.ts';
+import { holdfastVersion } from '../../harness/machine.ts';
+import type { Context } from '../../harness/question.ts';
+import type { Size, System } from '../../harness/result.ts';
+import { missingProgram, serverOf } from '../../systems/redis-server.ts';
+import { peakMb, residentMb } from '../../systems/usage.ts';
+import { cost, table } from '../cluster/figures.ts';
+import type { WorkerFunctions } from './worker.ts';
 
 /** An application process. */
 export type Worker = Script<WorkerFunctions>;

@@ -2,9 +2,9 @@
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { buildFaultLibrary } from '../../../test/chaos/machines.js';
-import type { System } from '../../harness/result.js';
-import { type Bench, close, eventually, holdfast, redis, snapshot, type Worker } from './bench.js';
+import { buildFaultLibrary } from '../../../test/chaos/machines.ts';
+import type { System } from '../../harness/result.ts';
+import { type Bench, close, eventually, holdfast, redis, snapshot, type Worker } from './bench.ts';
 
 const SYNC_MS = 300;
 /** Spans several syncs of `everysec`. */

@@ -1,9 +1,9 @@
 /** The questions about deploying with a gigabyte of data. */
-import type { Question } from '../../harness/question.js';
-import { Bench } from './bench.js';
-import { measureDelays } from './delays.js';
-import { measureBackup, measurePeers } from './peers.js';
-import { measureStarts } from './starts.js';
+import type { Question } from '../../harness/question.ts';
+import { Bench } from './bench.ts';
+import { measureDelays } from './delays.ts';
+import { measureBackup, measurePeers } from './peers.ts';
+import { measureStarts } from './starts.ts';
 
 const DATA =
   'A full run has 4 million sessions with a TTL, a million hashes, and a sorted set and a stream of a million elements ' +

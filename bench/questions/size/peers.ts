@@ -2,9 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { OpenOptions } from 'holdfast';
-import { freePeers } from '../../../test/support/cluster.js';
-import { hasS3, S3_ENV, S3_MISSING, S3Server } from '../../../test/support/s3.js';
-import { type Bench, close, eventually, holdfast, snapshot, type Worker } from './bench.js';
+import { freePeers } from '../../../test/support/cluster.ts';
+import { hasS3, S3_ENV, S3_MISSING, S3Server } from '../../../test/support/s3.ts';
+import { type Bench, close, eventually, holdfast, snapshot, type Worker } from './bench.ts';
 
 const NAMES = ['a', 'b', 'c'] as const;
 /** More than a leader retains for a disconnected follower, at any size of the data set. */

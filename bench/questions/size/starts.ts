@@ -2,9 +2,9 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { System } from '../../harness/result.js';
-import { watchDiskBytes } from '../../systems/usage.js';
-import { cost, table } from '../cluster/figures.js';
+import type { System } from '../../harness/result.ts';
+import { watchDiskBytes } from '../../systems/usage.ts';
+import { cost, table } from '../cluster/figures.ts';
 import {
   type Bench,
   close,
@@ -15,7 +15,7 @@ import {
   snapshot,
   untilSaved,
   type Worker,
-} from './bench.js';
+} from './bench.ts';
 
 const WORKERS = 4;
 /** They run back to back, so many of them arrive while the snapshot that they have triggered is still running. */

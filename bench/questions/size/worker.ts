@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
-import { serve } from '../../../test/support/script.js';
-import { quantile } from '../../harness/statistics.js';
+import { serve } from '../../../test/support/script.ts';
+import { quantile } from '../../harness/statistics.ts';
 
 /** The number of hashes, of members in the sorted set, and of entries in the stream. */
 const ITEMS = Number(process.argv[2]);

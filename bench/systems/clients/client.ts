@@ -3,8 +3,8 @@ import type { ConnectionOptions } from 'bullmq';
 import type { OpenOptions, Store } from 'holdfast';
 import type { Redis } from 'ioredis';
 import type { RedisClientOptions } from 'redis';
-import type { Address } from '../contender.js';
-import type { Needs } from '../site.js';
+import type { Address } from '../contender.ts';
+import type { Needs } from '../site.ts';
 
 /** How a process reaches a primary that Sentinel manages. */
 export interface SentinelConnection {

@@ -1,5 +1,5 @@
 /** Selects the client of a system. */
-import type { Client, Connection } from './client.js';
+import type { Client, Connection } from './client.ts';
 
 /**
  * Connects to a store. Loads only that system's package, so that other clients don't inflate memory usage.
@@ -7,16 +7,16 @@ import type { Client, Connection } from './client.js';
 export async function connect(connection: Connection): Promise<Client> {
   switch (connection.kind) {
     case 'holdfast':
-      return (await import('./holdfast.js')).openPeer(connection.options, connection.usesIoredis);
+      return (await import('./holdfast.ts')).openPeer(connection.options, connection.usesIoredis);
     case 'sentinel':
-      return (await import('./redis.js')).connectToPrimary(connection);
+      return (await import('./redis.ts')).connectToPrimary(connection);
     case 'server':
-      return (await import('./redis.js')).connectToServer(connection);
+      return (await import('./redis.ts')).connectToServer(connection);
     case 'sqlite':
-      return (await import('./sqlite.js')).openDatabase(connection);
+      return (await import('./sqlite.ts')).openDatabase(connection);
     case 'cluster':
-      return (await import('./redis.js')).connectToCluster(connection);
+      return (await import('./redis.ts')).connectToCluster(connection);
     case 'etcd':
-      return (await import('./etcd.js')).connectToMember(connection);
+      return (await import('./etcd.ts')).connectToMember(connection);
   }
 }

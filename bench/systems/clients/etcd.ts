@@ -1,6 +1,6 @@
 /** The client for etcd: etcd3, over gRPC. Reads are linearizable, which is the default of etcd. */
 import { Etcd3, type IOptions } from 'etcd3';
-import type { Client, Entry, EtcdConnection } from './client.js';
+import type { Client, Entry, EtcdConnection } from './client.ts';
 
 /** A member drops the writes that it has sent to a failed leader, and would report that only after several seconds. */
 const FAULT_DEADLINE_MS = 1_000;

@@ -1,6 +1,6 @@
 /** The client for holdfast: the methods of the `Store` in this process. All reads are linearizable. */
 import { type OpenOptions, open, type Store } from 'holdfast';
-import { type Client, type DataTypes, type Entry, ORDER_KEY } from './client.js';
+import { type Client, type DataTypes, type Entry, ORDER_KEY } from './client.ts';
 
 function dataTypesOf(store: Store): DataTypes {
   return {
@@ -26,7 +26,7 @@ function dataTypesOf(store: Store): DataTypes {
 async function throughIoredis(store: Store, peer: Client): Promise<Client> {
   const [{ createRedis }, { clientOf }] = await Promise.all([
     import('holdfast/ioredis'),
-    import('./redis.js'),
+    import('./redis.ts'),
   ]);
   const create = () => createRedis(store, { maxRetriesPerRequest: null });
   return { ...peer, ...clientOf(create(), create), isSettled: peer.isSettled, close: peer.close };

@@ -8,7 +8,7 @@ import {
   ORDER_KEY,
   type SentinelConnection,
   type ServerConnection,
-} from './client.js';
+} from './client.ts';
 
 /** The retry delay. Clients keep retrying for as long as a failover takes. */
 const RETRY_MS = 20;

@@ -1,5 +1,5 @@
 /** The client for SQLite: a table of keys and values in this process. */
-import type { Client, Entry, SqliteConnection } from './client.js';
+import type { Client, Entry, SqliteConnection } from './client.ts';
 
 /** The part of `DatabaseSync` that this client uses. The types of Node.js 20 do not declare `node:sqlite`. */
 interface Database {

@@ -1,11 +1,11 @@
 /** `npm start -- --console`: the demo runs until Ctrl-C, and the user injects the faults. */
-import { Interrupted } from '../failure.js';
-import { printLine } from '../output.js';
-import { number } from '../result.js';
-import { reasonOf } from '../signals.js';
-import { openInBrowser } from './browser.js';
-import { LiveDemo, type LiveOptions } from './demo.js';
-import { servePage } from './server.js';
+import { Interrupted } from '../failure.ts';
+import { printLine } from '../output.ts';
+import { number } from '../result.ts';
+import { reasonOf } from '../signals.ts';
+import { openInBrowser } from './browser.ts';
+import { LiveDemo, type LiveOptions } from './demo.ts';
+import { servePage } from './server.ts';
 
 /** Runs the demo with its console on `port` until `signal` aborts. Resolves to the exit code. */
 export async function liveCommand(

@@ -1,17 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from 'holdfast';
 import { Health, HoldfastError, open } from 'holdfast';
-import { DemoCluster, PEER_NAMES } from '../cluster.js';
-import { messageOf } from '../failure.js';
-import type { PeerEvent, PeerSettings, WriterOptions } from '../messages.js';
-import type { DemoOptions } from '../run.js';
-import { reasonOf } from '../signals.js';
-import { deleteKeys, prepareKeys } from '../trace.js';
-import { receiveMessages, Workload } from '../workload.js';
-import { History, shopState } from './display.js';
-import { LivePeer, type PeerDependencies } from './peer.js';
-import type { DemoAction, DemoState } from './protocol.js';
-import { type Findings, Round, Rounds } from './rounds.js';
+import { DemoCluster, PEER_NAMES } from '../cluster.ts';
+import { messageOf } from '../failure.ts';
+import type { PeerEvent, PeerSettings, WriterOptions } from '../messages.ts';
+import type { DemoOptions } from '../run.ts';
+import { reasonOf } from '../signals.ts';
+import { deleteKeys, prepareKeys } from '../trace.ts';
+import { receiveMessages, Workload } from '../workload.ts';
+import { History, shopState } from './display.ts';
+import { LivePeer, type PeerDependencies } from './peer.ts';
+import type { DemoAction, DemoState } from './protocol.ts';
+import { type Findings, Round, Rounds } from './rounds.ts';
 
 /** Options of the live demo. */
 export interface LiveOptions extends Omit<DemoOptions, 'seconds'> {

@@ -1,9 +1,9 @@
 /** The data shown on the live demo page, other than peer states and check results. */
 
 import type { Store } from 'holdfast';
-import { Availability, monotonicMs } from '../ack-spans.js';
-import { idIn, type WorkloadKeys } from '../plan.js';
-import type { DemoState } from './protocol.js';
+import { Availability, monotonicMs } from '../ack-spans.ts';
+import { idIn, type WorkloadKeys } from '../plan.ts';
+import type { DemoState } from './protocol.ts';
 
 /** The period that the plot shows. */
 const PLOT_MS = 60_000;

@@ -1,11 +1,11 @@
 import { HoldfastError } from 'holdfast';
-import type { DemoCluster, PeerName } from '../cluster.js';
-import { codeOf } from '../failure.js';
-import type { WriterOptions } from '../messages.js';
-import type { PeerProcess } from '../peer-process.js';
-import { canSendSignals } from '../signals.js';
-import type { DemoAction, DemoState } from './protocol.js';
-import type { Round, Rounds } from './rounds.js';
+import type { DemoCluster, PeerName } from '../cluster.ts';
+import { codeOf } from '../failure.ts';
+import type { WriterOptions } from '../messages.ts';
+import type { PeerProcess } from '../peer-process.ts';
+import { canSendSignals } from '../signals.ts';
+import type { DemoAction, DemoState } from './protocol.ts';
+import type { Round, Rounds } from './rounds.ts';
 
 /** The delay after a check scales with the writes checked, so that checking uses a small share of the CPU. */
 const CHECK_PAUSE_MS = 200;

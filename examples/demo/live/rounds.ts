@@ -4,10 +4,10 @@
  * repeatedly. Older rounds are deleted after a final check, and only their totals are kept.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { examine, type Trace, type Verdict } from '../check.js';
-import { Ledger } from '../ledger.js';
-import type { WriterEvent } from '../messages.js';
-import { type WorkloadKeys, workloadKeys } from '../plan.js';
+import { examine, type Trace, type Verdict } from '../check.ts';
+import { Ledger } from '../ledger.ts';
+import type { WriterEvent } from '../messages.ts';
+import { type WorkloadKeys, workloadKeys } from '../plan.ts';
 
 /** A lost write is detectable only while its round is kept: almost a minute at the default rate. */
 const ROUNDS_KEPT = 4;

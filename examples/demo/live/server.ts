@@ -6,10 +6,10 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { HoldfastError } from 'holdfast';
 import { consoleHandler } from 'holdfast/console';
-import { BUILT } from '../built.js';
-import { messageOf } from '../failure.js';
-import type { LiveDemo } from './demo.js';
-import { type DemoAction, TOKEN_HEADER } from './protocol.js';
+import { BUILT } from '../built.ts';
+import { messageOf } from '../failure.ts';
+import type { LiveDemo } from './demo.ts';
+import { type DemoAction, TOKEN_HEADER } from './protocol.ts';
 
 /** Replacements for the console's bundles that add the "Demo" screen. */
 const PAGE_FILES = [

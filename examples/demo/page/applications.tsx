@@ -1,9 +1,9 @@
 /** The three small applications that write to the cluster during the demo. */
 import type { ComponentChildren } from 'preact';
-import { Card, Meter } from '../../../src/console/page/parts/controls.js';
-import { counted, whole } from '../../../src/console/page/parts/format.js';
-import { Text } from '../../../src/console/page/parts/text.js';
-import type { DemoState } from '../live/protocol.js';
+import { Card, Meter } from '../../../src/console/page/parts/controls.tsx';
+import { counted, whole } from '../../../src/console/page/parts/format.ts';
+import { Text } from '../../../src/console/page/parts/text.tsx';
+import type { DemoState } from '../live/protocol.ts';
 
 const ROWS = 6;
 

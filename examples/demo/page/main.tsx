@@ -1,9 +1,9 @@
 /** The demo page is the console, built from source with one extra screen. */
 import { render } from 'preact';
-import { App, SCREENS } from '../../../src/console/page/shell/app.js';
-import { stayConnected } from '../../../src/console/page/state/connection.js';
-import { followAddress, hrefOf, navigate, route } from '../../../src/console/page/state/route.js';
-import { DemoScreen } from './screen.js';
+import { App, SCREENS } from '../../../src/console/page/shell/app.tsx';
+import { stayConnected } from '../../../src/console/page/state/connection.ts';
+import { followAddress, hrefOf, navigate, route } from '../../../src/console/page/state/route.ts';
+import { DemoScreen } from './screen.tsx';
 
 const DEMO = { name: 'demo', title: 'Demo', icon: 'play', Content: DemoScreen } as const;
 

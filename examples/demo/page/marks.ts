@@ -1,6 +1,6 @@
 /** Draws actions and failovers on the demo's plot. */
 import UPlot from 'uplot';
-import { colourOf, FONT_PX, type Overlay } from '../../../src/console/page/parts/plot.js';
+import { colourOf, FONT_PX, type Overlay } from '../../../src/console/page/parts/plot.tsx';
 
 /** An event that the plot marks with a vertical line. */
 export interface Mark {

@@ -1,8 +1,8 @@
 /** Requests from the "Demo" screen to `live/server.ts`. */
 import { useEffect, useState } from 'preact/hooks';
-import { FailureError } from '../../../src/console/page/state/api.js';
-import { token } from '../../../src/console/page/state/token.js';
-import { type DemoAction, type DemoState, TOKEN_HEADER } from '../live/protocol.js';
+import { FailureError } from '../../../src/console/page/state/api.ts';
+import { token } from '../../../src/console/page/state/token.ts';
+import { type DemoAction, type DemoState, TOKEN_HEADER } from '../live/protocol.ts';
 
 const STATE_EVERY_MS = 250;
 

@@ -1,7 +1,7 @@
 /** The "Demo" screen, where the user breaks peers and sees that no acknowledged write is lost. */
 import type { ComponentChild } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Tone } from '../../../src/console/page/parts/controls.js';
+import type { Tone } from '../../../src/console/page/parts/controls.tsx';
 import {
   Badge,
   Button,
@@ -10,17 +10,17 @@ import {
   Notice,
   Scroll,
   Stat,
-} from '../../../src/console/page/parts/controls.js';
-import { compact, counted, whole } from '../../../src/console/page/parts/format.js';
-import { Icon } from '../../../src/console/page/parts/icon.js';
-import { Reason } from '../../../src/console/page/parts/load.js';
-import { Plot } from '../../../src/console/page/parts/plot.js';
-import { failureOf } from '../../../src/console/page/state/api.js';
-import type { Failure } from '../../../src/console/protocol.js';
-import type { DemoAction, DemoState } from '../live/protocol.js';
-import { Cart, Leaderboard, MessagePush } from './applications.js';
-import { overlayOf } from './marks.js';
-import { requestAction, useDemoState } from './requests.js';
+} from '../../../src/console/page/parts/controls.tsx';
+import { compact, counted, whole } from '../../../src/console/page/parts/format.ts';
+import { Icon } from '../../../src/console/page/parts/icon.tsx';
+import { Reason } from '../../../src/console/page/parts/load.tsx';
+import { Plot } from '../../../src/console/page/parts/plot.tsx';
+import { failureOf } from '../../../src/console/page/state/api.ts';
+import type { Failure } from '../../../src/console/protocol.ts';
+import type { DemoAction, DemoState } from '../live/protocol.ts';
+import { Cart, Leaderboard, MessagePush } from './applications.tsx';
+import { overlayOf } from './marks.ts';
+import { requestAction, useDemoState } from './requests.ts';
 
 type Peer = DemoState['peers'][number];
 type Action = DemoAction['action'];

@@ -1,31 +1,31 @@
 /** `holdfast backups export`, `verify`, `rewind` and `take-over`. */
 
 import { randomUUID } from 'node:crypto';
-import { rethrowBug } from '../../base/bugs.js';
-import { messageOf } from '../../base/kinds.js';
-import { printable } from '../../base/printable.js';
-import { archiveError, problemOf, unlessDamaged } from '../../cluster/archive/objects.js';
-import { grantIdOf, isGrantId } from '../../cluster/archive/one-writer.js';
-import { probe } from '../../cluster/archive/probe.js';
-import type { Timelines } from '../../cluster/archive/timelines.js';
-import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
-import { agedText, coverageText, lossText } from '../../cluster/backup/tools/coverage.js';
-import { exportFile } from '../../cluster/backup/tools/export.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { printable } from '../../base/printable.ts';
+import { archiveError, problemOf, unlessDamaged } from '../../cluster/archive/objects.ts';
+import { grantIdOf, isGrantId } from '../../cluster/archive/one-writer.ts';
+import { probe } from '../../cluster/archive/probe.ts';
+import type { Timelines } from '../../cluster/archive/timelines.ts';
+import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.ts';
+import { agedText, coverageText, lossText } from '../../cluster/backup/tools/coverage.ts';
+import { exportFile } from '../../cluster/backup/tools/export.ts';
 import {
   intact,
   type Moment,
   type Position,
   positionsAt,
   timeText,
-} from '../../cluster/backup/tools/moments.js';
-import { Verification, type Verified } from '../../cluster/backup/tools/verify.js';
-import { systemIo } from '../../cluster/shard/platform.js';
-import { archiveArguments } from '../../options/backup.js';
-import { EXIT, UsageError } from '../common/failure.js';
-import { printLine } from '../common/output.js';
-import { tableOf } from '../common/table.js';
-import { counted } from '../rdb/run.js';
-import { type ArchiveFlags, mayRun, withArchive } from './run.js';
+} from '../../cluster/backup/tools/moments.ts';
+import { Verification, type Verified } from '../../cluster/backup/tools/verify.ts';
+import { systemIo } from '../../cluster/shard/platform.ts';
+import { archiveArguments } from '../../options/backup.ts';
+import { EXIT, UsageError } from '../common/failure.ts';
+import { printLine } from '../common/output.ts';
+import { tableOf } from '../common/table.ts';
+import { counted } from '../rdb/run.ts';
+import { type ArchiveFlags, mayRun, withArchive } from './run.ts';
 
 const RESTART_EMPTY =
   'Now stop all peers, move their directories aside, and start them again. They will restore this state.';

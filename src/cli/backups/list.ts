@@ -1,15 +1,15 @@
-import { rethrowBug } from '../../base/bugs.js';
-import { messageOf } from '../../base/kinds.js';
-import { printable } from '../../base/printable.js';
-import { folders } from '../../cluster/archive/layout.js';
-import type { StoredTimeline, Timelines } from '../../cluster/archive/timelines.js';
-import { ArchivedShard, type EntrySearch } from '../../cluster/backup/tools/archived-shard.js';
-import { agedText, coverageText } from '../../cluster/backup/tools/coverage.js';
-import { timeText } from '../../cluster/backup/tools/moments.js';
-import type { ListedEntry } from '../../cluster/members/log-listing.js';
-import { printLine } from '../common/output.js';
-import { entryTable, tableOf } from '../common/table.js';
-import { type ArchiveFlags, mayRun, withArchive } from './run.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { printable } from '../../base/printable.ts';
+import { folders } from '../../cluster/archive/layout.ts';
+import type { StoredTimeline, Timelines } from '../../cluster/archive/timelines.ts';
+import { ArchivedShard, type EntrySearch } from '../../cluster/backup/tools/archived-shard.ts';
+import { agedText, coverageText } from '../../cluster/backup/tools/coverage.ts';
+import { timeText } from '../../cluster/backup/tools/moments.ts';
+import type { ListedEntry } from '../../cluster/members/log-listing.ts';
+import { printLine } from '../common/output.ts';
+import { entryTable, tableOf } from '../common/table.ts';
+import { type ArchiveFlags, mayRun, withArchive } from './run.ts';
 
 /** The number of entries without `--count`. A search for a command ends at the first match, because it can read a week of log. */
 const COUNT = { withCommand: 1, otherwise: 5 } as const;

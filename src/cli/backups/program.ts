@@ -1,9 +1,9 @@
 /** Defines the commands of `holdfast backups`. */
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { type Flag, variableOf } from '../../options/flags.js';
-import { entryList, time, wholeNumber } from '../common/arguments.js';
-import { flagsOf, withFlags } from '../common/flags.js';
-import { examples } from '../common/help.js';
+import { type Flag, variableOf } from '../../options/flags.ts';
+import { entryList, time, wholeNumber } from '../common/arguments.ts';
+import { flagsOf, withFlags } from '../common/flags.ts';
+import { examples } from '../common/help.ts';
 
 const TIMELINE_MAX = 99_999_999;
 const LISTED_MAX = 10_000;
@@ -85,7 +85,7 @@ function list(): Command {
         'holdfast backups list --command FLUSHALL',
       ),
     )
-    .action(async (archive, options) => (await import('./list.js')).listCommand(archive, options));
+    .action(async (archive, options) => (await import('./list.ts')).listCommand(archive, options));
 }
 
 function exportFile(): Command {
@@ -100,7 +100,7 @@ function exportFile(): Command {
     .action(async (first: string | undefined, second: string | undefined, options, command: Command) => {
       const [archive, file] = second === undefined ? [undefined, first] : [first, second];
       if (file === undefined) return command.error("error: missing required argument 'file'");
-      await (await import('./commands.js')).exportCommand(archive, file, options);
+      await (await import('./commands.ts')).exportCommand(archive, file, options);
     });
 }
 
@@ -110,7 +110,7 @@ function verify(): Command {
   return onTimeline('verify', description)
     .addHelpText('after', examples('holdfast backups verify s3://orders-backups/production'))
     .action(async (archive, options) => {
-      process.exitCode = await (await import('./commands.js')).verifyCommand(archive, options);
+      process.exitCode = await (await import('./commands.ts')).verifyCommand(archive, options);
     });
 }
 
@@ -133,7 +133,7 @@ function rewind(): Command {
     .action(async (archive, options, command: Command) => {
       if ((options.at ?? options.before ?? options.latest) === undefined)
         command.error('error: name the state with --at, --before or --latest');
-      await (await import('./commands.js')).rewindCommand(archive, options);
+      await (await import('./commands.ts')).rewindCommand(archive, options);
     });
 }
 
@@ -141,7 +141,7 @@ function takeOver(): Command {
   return onArchive('take-over', "let a cluster that has data upload to another cluster's archive")
     .requiredOption('--cluster <id>', 'id of that cluster, as its error message shows it', clusterId)
     .addHelpText('after', examples('holdfast backups take-over --cluster 5f0c1d6e8a7b49c2b3d4e5f60718293a'))
-    .action(async (archive, options) => (await import('./commands.js')).takeOverCommand(archive, options));
+    .action(async (archive, options) => (await import('./commands.ts')).takeOverCommand(archive, options));
 }
 
 function clusterId(text: string): string {

@@ -1,16 +1,16 @@
 /** Common code of the commands for an archive. */
 
-import { Archive } from '../../cluster/archive/archive.js';
-import { silenceLeftMs } from '../../cluster/archive/one-writer.js';
-import { openStorage } from '../../cluster/archive/storage/index.js';
-import { type StoredTimeline, Timelines } from '../../cluster/archive/timelines.js';
-import { refuseNewer } from '../../disk/entry-version.js';
-import { native } from '../../native/addon.js';
-import type { StorageOptions } from '../../options/backup.js';
-import { BACKUP_OPTIONS } from '../../options/backup-rows.js';
-import { variableOf } from '../../options/flags.js';
-import { asUsage, UsageError } from '../common/failure.js';
-import { runTool, type WorkOptions } from '../rdb/run.js';
+import { Archive } from '../../cluster/archive/archive.ts';
+import { silenceLeftMs } from '../../cluster/archive/one-writer.ts';
+import { openStorage } from '../../cluster/archive/storage/index.ts';
+import { type StoredTimeline, Timelines } from '../../cluster/archive/timelines.ts';
+import { refuseNewer } from '../../disk/entry-version.ts';
+import { native } from '../../native/addon.ts';
+import type { StorageOptions } from '../../options/backup.ts';
+import { BACKUP_OPTIONS } from '../../options/backup-rows.ts';
+import { variableOf } from '../../options/flags.ts';
+import { asUsage, UsageError } from '../common/failure.ts';
+import { runTool, type WorkOptions } from '../rdb/run.ts';
 
 /** The flags that select the server of an archive, and the timeline in it. */
 export interface ArchiveFlags {

@@ -1,14 +1,14 @@
 /** Keeps `holdfast recover` from silently going back behind the archive (rule B6). */
 
-import { HoldfastError } from '../../base/errors.js';
-import { hasRequired, judge, requiredEntryId, supersededBy } from '../../cluster/archive/one-writer.js';
-import type { Timelines } from '../../cluster/archive/timelines.js';
-import { howToChoose, whoHasContinued } from '../../cluster/backup/ownership-messages.js';
-import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.js';
-import { timeText } from '../../cluster/backup/tools/moments.js';
-import type { RecoveredShard, RecoverOptions } from '../../cluster/offline/recover.js';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import { withArchive } from './run.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { hasRequired, judge, requiredEntryId, supersededBy } from '../../cluster/archive/one-writer.ts';
+import type { Timelines } from '../../cluster/archive/timelines.ts';
+import { howToChoose, whoHasContinued } from '../../cluster/backup/ownership-messages.ts';
+import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.ts';
+import { timeText } from '../../cluster/backup/tools/moments.ts';
+import type { RecoveredShard, RecoverOptions } from '../../cluster/offline/recover.ts';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import { withArchive } from './run.ts';
 
 /** The flags of `holdfast recover` that name the archive. */
 export interface SurvivorArchiveFlags {

@@ -1,10 +1,10 @@
 /** Parsers for option values. Commander reports their exceptions as usage errors. */
 import { InvalidArgumentError } from 'commander';
-import { isMisuse } from '../../base/kinds.js';
-import { isServiceLink } from '../../options/environment.js';
-import * as syntax from '../../options/syntax.js';
-import { SECRET_VARIABLES as STORE_SECRET_VARIABLES } from '../../options/table.js';
-import { isRedisAddress } from '../../resp/client/redis-address.js';
+import { isMisuse } from '../../base/kinds.ts';
+import { isServiceLink } from '../../options/environment.ts';
+import * as syntax from '../../options/syntax.ts';
+import { SECRET_VARIABLES as STORE_SECRET_VARIABLES } from '../../options/table.ts';
+import { isRedisAddress } from '../../resp/client/redis-address.ts';
 
 /** Returns a parser for commander, which prints the flag or the variable before the message of the syntax. */
 export function parserOf<T>({ parse }: syntax.Syntax<T>): (text: string) => T {

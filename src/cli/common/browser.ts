@@ -3,9 +3,9 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { setTimeout } from '../../base/timers.js';
-import { meansNo } from '../../options/syntax.js';
-import { browserCommand, hasDisplay, spawnCommand } from '../../platform/processes.js';
+import { setTimeout } from '../../base/timers.ts';
+import { meansNo } from '../../options/syntax.ts';
+import { browserCommand, hasDisplay, spawnCommand } from '../../platform/processes.ts';
 
 /** The time that a browser may take to start. */
 const REDIRECT_WITHIN_MS = 60_000;

@@ -1,14 +1,14 @@
 /** The flags for the secret and for TLS. */
 
 import type { Command } from 'commander';
-import { deriveKeys } from '../../net/secret-keys.js';
-import type { PeerCredentials } from '../../net/tls.js';
-import type { TlsSource } from '../../net/tls-files.js';
-import { readSecret } from '../../options/environment.js';
-import { OPTIONS, SECRET_VARIABLES } from '../../options/table.js';
-import { checkPeerTls, type PeerTlsOptions } from '../../options/tls.js';
-import { asFileUse, asUsage, UsageError } from './failure.js';
-import { flagsOf, withFlags } from './flags.js';
+import { deriveKeys } from '../../net/secret-keys.ts';
+import type { PeerCredentials } from '../../net/tls.ts';
+import type { TlsSource } from '../../net/tls-files.ts';
+import { readSecret } from '../../options/environment.ts';
+import { OPTIONS, SECRET_VARIABLES } from '../../options/table.ts';
+import { checkPeerTls, type PeerTlsOptions } from '../../options/tls.ts';
+import { asFileUse, asUsage, UsageError } from './failure.ts';
+import { flagsOf, withFlags } from './flags.ts';
 
 /** The flags of each command that uses the peer port. */
 export interface CredentialFlags {

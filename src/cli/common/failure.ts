@@ -1,8 +1,8 @@
-import { HoldfastError } from '../../base/errors.js';
-import { isMisuse, messageOf } from '../../base/kinds.js';
-import { printable } from '../../base/printable.js';
-import { noListenerText } from '../../net/address.js';
-import { Interrupted } from './interrupt.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { isMisuse, messageOf } from '../../base/kinds.ts';
+import { printable } from '../../base/printable.ts';
+import { noListenerText } from '../../net/address.ts';
+import { Interrupted } from './interrupt.ts';
 
 /** Exit codes. The last two are those of a shell, for a command that `exec` cannot start. */
 export const EXIT = {

@@ -1,12 +1,12 @@
 /** Adds the flags of the table of options to commands, and reads their values. */
 import { type Command, Option } from 'commander';
-import { isMisuse } from '../../base/kinds.js';
-import { limits } from '../../base/limits.js';
-import { parseVariable } from '../../options/environment.js';
-import { FLAGS, type Flag, variableOf } from '../../options/flags.js';
-import { limitList } from '../../options/syntax.js';
-import { parserOf, wholeNumber } from './arguments.js';
-import { UsageError } from './failure.js';
+import { isMisuse } from '../../base/kinds.ts';
+import { limits } from '../../base/limits.ts';
+import { parseVariable } from '../../options/environment.ts';
+import { FLAGS, type Flag, variableOf } from '../../options/flags.ts';
+import { limitList } from '../../options/syntax.ts';
+import { parserOf, wholeNumber } from './arguments.ts';
+import { UsageError } from './failure.ts';
 
 /** Returns an option with an environment variable that is named after its flag. */
 export function withVariable(flags: string, description: string): Option {

@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { END_SIGNALS } from '../../platform/processes.js';
+import { END_SIGNALS } from '../../platform/processes.ts';
 
 /** One Ctrl-C can arrive twice within this time: from the terminal, and forwarded by `npx`. */
 export const DUPLICATE_MS = 500;

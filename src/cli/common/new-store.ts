@@ -1,14 +1,14 @@
 /** Creates a store that appears in its data directory only once it has all of its data. */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { HoldfastError } from '../../base/errors.js';
-import { DirectoryLock } from '../../disk/directory-lock.js';
-import { syncDirectory } from '../../disk/durable-file.js';
-import { RECOVERY_STAGING, readBootstrap, storeFiles } from '../../disk/identity.js';
-import { IDENTITY_FILE } from '../../disk/needed-files.js';
-import { renameSync } from '../../platform/files.js';
-import { warnIfRootCreatesStore } from '../../platform/ownership.js';
-import { mkdirPrivateSync } from '../../platform/private-files.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { DirectoryLock } from '../../disk/directory-lock.ts';
+import { syncDirectory } from '../../disk/durable-file.ts';
+import { RECOVERY_STAGING, readBootstrap, storeFiles } from '../../disk/identity.ts';
+import { IDENTITY_FILE } from '../../disk/needed-files.ts';
+import { renameSync } from '../../platform/files.ts';
+import { warnIfRootCreatesStore } from '../../platform/ownership.ts';
+import { mkdirPrivateSync } from '../../platform/private-files.ts';
 
 /**
  * Locks `dir`, lets `fill` create and close a store in a staging directory, and moves that store into `dir`. After a failure

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
-import { codeOf } from '../../base/kinds.js';
-import { printable } from '../../base/printable.js';
-import { EXIT } from './failure.js';
-import { clearProgressLine } from './progress.js';
+import { codeOf } from '../../base/kinds.ts';
+import { printable } from '../../base/printable.ts';
+import { EXIT } from './failure.ts';
+import { clearProgressLine } from './progress.ts';
 
 let gone = false;
 

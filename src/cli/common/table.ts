@@ -1,5 +1,5 @@
 import Table from 'cli-table3';
-import type { ListedEntry } from '../../cluster/members/log-listing.js';
+import type { ListedEntry } from '../../cluster/members/log-listing.ts';
 
 type Alignment = 'left' | 'right';
 const NO_RULES = { mid: '', 'left-mid': '', 'mid-mid': '', 'right-mid': '' };

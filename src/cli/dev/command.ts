@@ -1,21 +1,21 @@
 /** `holdfast dev`: a single store with a RESP server and a writable console. */
 import { resolve } from 'node:path';
-import { HoldfastError } from '../../base/errors.js';
-import type { ConsoleServer } from '../../entries/console.js';
-import { formatAddress, isAnyAddress } from '../../net/address.js';
-import { optionsWithSecrets } from '../../options/environment.js';
-import type { Flag } from '../../options/flags.js';
-import type { OpenOptions } from '../../options/open.js';
-import type { RespAddress } from '../../options/resp.js';
-import { Health } from '../../status/health.js';
-import { hasDesktop, openInBrowser } from '../common/browser.js';
-import { asFileUse, UsageError } from '../common/failure.js';
-import { printLine } from '../common/output.js';
-import { type ConsoleAddressFlags, startConsole, withoutToken } from '../serve/console.js';
-import { loggerOf, printingLog } from '../serve/event-log.js';
-import { type LifeCycle, openWithProgress, runStore } from '../serve/life-cycle.js';
-import { forwardIpv6, isTaken } from './loopback.js';
-import { isFirstStart, noteAddresses, projectDataDir, refuseSecondProcess } from './project.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { ConsoleServer } from '../../entries/console.ts';
+import { formatAddress, isAnyAddress } from '../../net/address.ts';
+import { optionsWithSecrets } from '../../options/environment.ts';
+import type { Flag } from '../../options/flags.ts';
+import type { OpenOptions } from '../../options/open.ts';
+import type { RespAddress } from '../../options/resp.ts';
+import { Health } from '../../status/health.ts';
+import { hasDesktop, openInBrowser } from '../common/browser.ts';
+import { asFileUse, UsageError } from '../common/failure.ts';
+import { printLine } from '../common/output.ts';
+import { type ConsoleAddressFlags, startConsole, withoutToken } from '../serve/console.ts';
+import { loggerOf, printingLog } from '../serve/event-log.ts';
+import { type LifeCycle, openWithProgress, runStore } from '../serve/life-cycle.ts';
+import { forwardIpv6, isTaken } from './loopback.ts';
+import { isFirstStart, noteAddresses, projectDataDir, refuseSecondProcess } from './project.ts';
 
 /** The flags of `holdfast dev` that are not in the table of options. */
 export interface DevOptions extends ConsoleAddressFlags {
@@ -57,7 +57,7 @@ function devStore(options: OpenOptions, dir: string, flags: DevOptions): LifeCyc
   return {
     async open(ending) {
       const health = new Health();
-      const { storedToken } = await import('../../console/token.js');
+      const { storedToken } = await import('../../console/token.ts');
       page = await startConsole(health, flags, { token: await storedToken(dir), writable: true });
       // The elections of a single store are of no interest, but a full disk is.
       const logger = { ...loggerOf(printingLog(false), true), info() {} };

@@ -1,9 +1,9 @@
 /** `localhost` has two addresses, and a client can use either one. */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { rethrowBug } from '../../base/bugs.js';
-import { timeoutSignal } from '../../base/timers.js';
-import { isAnyAddress } from '../../net/address.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { timeoutSignal } from '../../base/timers.ts';
+import { isAnyAddress } from '../../net/address.ts';
 
 const IPV4 = '127.0.0.1';
 const IPV6 = '::1';

@@ -1,10 +1,10 @@
 /** The flags of `holdfast dev`. Its code is imported when it runs, so that `--help` does not load the addon. */
 import { Command, Option } from 'commander';
-import { port } from '../common/arguments.js';
-import { flagsWithoutVariables, flagValuesOf, withFlags } from '../common/flags.js';
-import { examples } from '../common/help.js';
-import { consoleAddressFlags } from '../serve/program.js';
-import type { DevOptions } from './command.js';
+import { port } from '../common/arguments.ts';
+import { flagsWithoutVariables, flagValuesOf, withFlags } from '../common/flags.ts';
+import { examples } from '../common/help.ts';
+import { consoleAddressFlags } from '../serve/program.ts';
+import type { DevOptions } from './command.ts';
 
 const REDIS_PORT = 6379;
 /** A fixed port lets an open page reconnect after a restart. */
@@ -35,7 +35,7 @@ export function dev(): Command {
   return withFlags(command, flagsWithoutVariables(DEV_OPTIONS))
     .addHelpText('after', examples('holdfast dev', 'holdfast dev --resp-port 6380 --console 7380'))
     .action(async (options: DevOptions) => {
-      const { devCommand } = await import('./command.js');
+      const { devCommand } = await import('./command.ts');
       await devCommand(flagValuesOf(command), options);
     });
 }

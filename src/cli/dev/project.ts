@@ -2,9 +2,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { HoldfastError } from '../../base/errors.js';
-import { activePidOf, DirectoryLock } from '../../disk/directory-lock.js';
-import { enterDataDirectory, replaceFile } from '../../disk/durable-file.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { activePidOf, DirectoryLock } from '../../disk/directory-lock.ts';
+import { enterDataDirectory, replaceFile } from '../../disk/durable-file.ts';
 
 const DATA_DIR = '.holdfast';
 /** A directory with one of these entries is the root of a project. */

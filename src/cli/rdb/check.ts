@@ -1,10 +1,10 @@
-import type { Checked } from '../../rdb/check.js';
-import { CorruptRdbError } from '../../rdb/corrupt.js';
-import { checkRdb } from '../../rdb/index.js';
-import { EXIT } from '../common/failure.js';
-import { printLine } from '../common/output.js';
-import { counted, runTool, sourceOf } from './run.js';
-import { unsupportedLines } from './unsupported.js';
+import type { Checked } from '../../rdb/check.ts';
+import { CorruptRdbError } from '../../rdb/corrupt.ts';
+import { checkRdb } from '../../rdb/index.ts';
+import { EXIT } from '../common/failure.ts';
+import { printLine } from '../common/output.ts';
+import { counted, runTool, sourceOf } from './run.ts';
+import { unsupportedLines } from './unsupported.ts';
 
 /** `holdfast rdb check`: verifies a file. Resolves to the exit code. */
 export async function checkCommand(path: string, { json = false }: { json?: boolean }): Promise<number> {

@@ -1,10 +1,10 @@
-import type { RdbType } from '../../rdb/filter.js';
-import { convertRdb } from '../../rdb/tools/convert.js';
-import type { SkipUnsupported } from '../../rdb/unsupported.js';
-import { UsageError } from '../common/failure.js';
-import { isClosedPipe, printLine } from '../common/output.js';
-import { counted, runTool, sourceOf } from './run.js';
-import { unsupportedLines } from './unsupported.js';
+import type { RdbType } from '../../rdb/filter.ts';
+import { convertRdb } from '../../rdb/tools/convert.ts';
+import type { SkipUnsupported } from '../../rdb/unsupported.ts';
+import { UsageError } from '../common/failure.ts';
+import { isClosedPipe, printLine } from '../common/output.ts';
+import { counted, runTool, sourceOf } from './run.ts';
+import { unsupportedLines } from './unsupported.ts';
 
 /** The flags that select and rename keys. */
 export interface SelectionFlags extends SkipUnsupported {

@@ -1,8 +1,8 @@
-import { HoldfastError } from '../../base/errors.js';
-import { type Difference, diffRdb } from '../../rdb/tools/diff.js';
-import { EXIT, FileError } from '../common/failure.js';
-import { printAll } from '../common/output.js';
-import { runTool, shownKey, sourceOf } from './run.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { type Difference, diffRdb } from '../../rdb/tools/diff.ts';
+import { EXIT, FileError } from '../common/failure.ts';
+import { printAll } from '../common/output.ts';
+import { runTool, shownKey, sourceOf } from './run.ts';
 
 /**
  * `holdfast rdb diff`: prints the differences between two files. Resolves to the exit code, which is 1 if

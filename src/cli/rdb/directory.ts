@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { untilAborted } from '../../base/wait.js';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { untilAborted } from '../../base/wait.ts';
 import {
   checkStartable,
   hasIdentity,
@@ -12,20 +12,20 @@ import {
   readIdentity,
   refuseOrphanedLogs,
   storeFiles,
-} from '../../disk/identity.js';
-import type { OpenOptions } from '../../options/open.js';
-import { NewFile } from '../../platform/new-file.js';
-import { checkDataDirectory } from '../../platform/ownership.js';
-import { inspectRdb } from '../../rdb/tools/inspect.js';
-import type { RestoreRdbOptions, RestoreReport, SaveReport } from '../../rdb/tools/remote/index.js';
-import { checkFile, restoreTo } from '../../rdb/tools/remote/restore-run.js';
-import { parseRedisAddress } from '../../resp/client/redis-address.js';
-import { warnOfContainerStorage } from '../../store/open/container-storage.js';
-import { openAsVisitor } from '../../store/open/open.js';
-import type { Store } from '../../store/store.js';
-import { createStore } from '../common/new-store.js';
-import type { ProgressLine } from '../common/progress.js';
-import { counted } from './run.js';
+} from '../../disk/identity.ts';
+import type { OpenOptions } from '../../options/open.ts';
+import { NewFile } from '../../platform/new-file.ts';
+import { checkDataDirectory } from '../../platform/ownership.ts';
+import { inspectRdb } from '../../rdb/tools/inspect.ts';
+import type { RestoreRdbOptions, RestoreReport, SaveReport } from '../../rdb/tools/remote/index.ts';
+import { checkFile, restoreTo } from '../../rdb/tools/remote/restore-run.ts';
+import { parseRedisAddress } from '../../resp/client/redis-address.ts';
+import { warnOfContainerStorage } from '../../store/open/container-storage.ts';
+import { openAsVisitor } from '../../store/open/open.ts';
+import type { Store } from '../../store/store.ts';
+import { createStore } from '../common/new-store.ts';
+import type { ProgressLine } from '../common/progress.ts';
+import { counted } from './run.ts';
 
 /** The flags for a new store. An existing store refuses values that differ from its own. */
 export type FixedOptions = Pick<OpenOptions, 'shards' | 'limits'>;

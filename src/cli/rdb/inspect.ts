@@ -1,7 +1,7 @@
-import { inspectRdb, type Report, type SlotCounts, type TimesToLive } from '../../rdb/tools/inspect.js';
-import { printLine } from '../common/output.js';
-import { tableOf } from '../common/table.js';
-import { runTool, shownText, sourceOf } from './run.js';
+import { inspectRdb, type Report, type SlotCounts, type TimesToLive } from '../../rdb/tools/inspect.ts';
+import { printLine } from '../common/output.ts';
+import { tableOf } from '../common/table.ts';
+import { runTool, shownText, sourceOf } from './run.ts';
 
 /** Maximum length of a text from the file. Longer ones are cut. */
 const TEXT_CHARS_MAX = 60;

@@ -1,6 +1,6 @@
-import { rdbJson } from '../../rdb/tools/json.js';
-import { printAll } from '../common/output.js';
-import { runTool, sourceOf } from './run.js';
+import { rdbJson } from '../../rdb/tools/json.ts';
+import { printAll } from '../common/output.ts';
+import { runTool, sourceOf } from './run.ts';
 
 /** `holdfast rdb json`: prints the keys and values of a file. */
 export async function jsonCommand(

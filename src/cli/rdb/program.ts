@@ -1,11 +1,11 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { RDB_TYPES } from '../../rdb/filter.js';
-import { serverAddresses, wholeNumber } from '../common/arguments.js';
-import { newStoreFlags, timeoutFlag } from '../common/flags.js';
-import { examples } from '../common/help.js';
-import type { ConvertCommandOptions } from './convert.js';
-import type { RestoreOptions, SaveCommandOptions } from './remote.js';
-import { skipUnsupportedFlag } from './unsupported.js';
+import { RDB_TYPES } from '../../rdb/filter.ts';
+import { serverAddresses, wholeNumber } from '../common/arguments.ts';
+import { newStoreFlags, timeoutFlag } from '../common/flags.ts';
+import { examples } from '../common/help.ts';
+import type { ConvertCommandOptions } from './convert.ts';
+import type { RestoreOptions, SaveCommandOptions } from './remote.ts';
+import { skipUnsupportedFlag } from './unsupported.ts';
 
 const FILE = 'path of an RDB file, or - for stdin';
 const BIGGEST_MAX = 10_000;
@@ -25,7 +25,7 @@ function inspect(): Command {
     .option('--json', 'print the counts as JSON')
     .addHelpText('after', examples('holdfast rdb inspect dump.rdb --biggest 50 --slots'))
     .action(async (file: string, options: { biggest: number; slots?: true; json?: true }) => {
-      const { inspectCommand } = await import('./inspect.js');
+      const { inspectCommand } = await import('./inspect.ts');
       await inspectCommand(file, options);
     });
 }
@@ -40,7 +40,7 @@ function check(): Command {
       examples('holdfast rdb check dump.rdb && echo fine', 'zcat dump.rdb.gz | holdfast rdb check -'),
     )
     .action(async (file: string, options: { json?: true }) => {
-      const { checkCommand } = await import('./check.js');
+      const { checkCommand } = await import('./check.ts');
       process.exitCode = await checkCommand(file, options);
     });
 }
@@ -58,7 +58,7 @@ function json(): Command {
       examples('holdfast rdb json dump.rdb', 'holdfast rdb json --canonical dump.rdb | sha256sum'),
     )
     .action(async (file: string, options: { canonical?: true }) => {
-      const { jsonCommand } = await import('./json.js');
+      const { jsonCommand } = await import('./json.ts');
       await jsonCommand(file, options);
     });
 }
@@ -73,7 +73,7 @@ function diff(): Command {
     .option('--json', 'print the differences as JSON')
     .addHelpText('after', examples('holdfast rdb diff monday.rdb tuesday.rdb'))
     .action(async (before: string, after: string, options: { json?: true }) => {
-      const { diffCommand } = await import('./diff.js');
+      const { diffCommand } = await import('./diff.ts');
       process.exitCode = await diffCommand(before, after, options);
     });
 }
@@ -104,7 +104,7 @@ function convert(): Command {
       ),
     )
     .action(async (from: string, to: string, options: ConvertCommandOptions) => {
-      const { convertCommand } = await import('./convert.js');
+      const { convertCommand } = await import('./convert.ts');
       await convertCommand(from, to, options);
     });
 }
@@ -147,7 +147,7 @@ function restore(): Command {
     )
     .action(async (file: string, options: RestoreOptions) => {
       requireStore(command, 'to');
-      const { rdbRestoreCommand } = await import('./remote.js');
+      const { rdbRestoreCommand } = await import('./remote.ts');
       process.exitCode = await rdbRestoreCommand(file, options);
     });
 }
@@ -177,7 +177,7 @@ function save(): Command {
     )
     .action(async (out: string, options: SaveCommandOptions, command: Command) => {
       requireStore(command, 'from');
-      const { rdbSaveCommand } = await import('./remote.js');
+      const { rdbSaveCommand } = await import('./remote.ts');
       process.exitCode = await rdbSaveCommand(out, options);
     });
 }

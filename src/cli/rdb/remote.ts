@@ -2,12 +2,12 @@
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { rethrowBug } from '../../base/bugs.js';
-import { tagOf } from '../../base/error-tags.js';
-import { HoldfastError, ioError } from '../../base/errors.js';
-import { printable } from '../../base/printable.js';
-import { shortageOf } from '../../base/shortage.js';
-import { checkClientTls } from '../../options/tls.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { tagOf } from '../../base/error-tags.ts';
+import { HoldfastError, ioError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
+import { shortageOf } from '../../base/shortage.ts';
+import { checkClientTls } from '../../options/tls.ts';
 import {
   type Conflict,
   RestoreError,
@@ -16,20 +16,20 @@ import {
   restoreRdb,
   type SaveReport,
   saveRdb,
-} from '../../rdb/tools/remote/index.js';
-import { readableTwice } from '../../rdb/twice.js';
-import { SECRET_VARIABLES } from '../common/arguments.js';
-import { readTls } from '../common/credentials.js';
-import { asUsage, FileError, UsageError } from '../common/failure.js';
-import { Interrupted } from '../common/interrupt.js';
-import { printLine } from '../common/output.js';
-import { ProgressLine } from '../common/progress.js';
-import { tableOf } from '../common/table.js';
-import { consistencyRows } from './consistency.js';
-import type { SelectionFlags } from './convert.js';
-import { DirectoryRestore, type FixedOptions, saveDirectory } from './directory.js';
-import { counted, interruptibly } from './run.js';
-import { unsupportedLines } from './unsupported.js';
+} from '../../rdb/tools/remote/index.ts';
+import { readableTwice } from '../../rdb/twice.ts';
+import { SECRET_VARIABLES } from '../common/arguments.ts';
+import { readTls } from '../common/credentials.ts';
+import { asUsage, FileError, UsageError } from '../common/failure.ts';
+import { Interrupted } from '../common/interrupt.ts';
+import { printLine } from '../common/output.ts';
+import { ProgressLine } from '../common/progress.ts';
+import { tableOf } from '../common/table.ts';
+import { consistencyRows } from './consistency.ts';
+import type { SelectionFlags } from './convert.ts';
+import { DirectoryRestore, type FixedOptions, saveDirectory } from './directory.ts';
+import { counted, interruptibly } from './run.ts';
+import { unsupportedLines } from './unsupported.ts';
 
 interface RemoteOptions {
   timeoutMs: number;

@@ -1,14 +1,14 @@
 /** Common code of the commands for RDB files: progress, signals, and file errors. */
 
 import { basename } from 'node:path';
-import { rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { printableJson } from '../../base/printable.js';
-import { closePool, type Watched } from '../../rdb/index.js';
-import type { RdbSource } from '../../rdb/source.js';
-import { FileError, UsageError } from '../common/failure.js';
-import { abortOnInterrupt } from '../common/interrupt.js';
-import { ProgressLine } from '../common/progress.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { printableJson } from '../../base/printable.ts';
+import { closePool, type Watched } from '../../rdb/index.ts';
+import type { RdbSource } from '../../rdb/source.ts';
+import { FileError, UsageError } from '../common/failure.ts';
+import { abortOnInterrupt } from '../common/interrupt.ts';
+import { ProgressLine } from '../common/progress.ts';
 
 /** A command in progress. */
 export interface About {

@@ -1,7 +1,7 @@
 /** The flag `--skip-unsupported` and its report, which several commands share. */
 import { Option } from 'commander';
-import { printableJson } from '../../base/printable.js';
-import type { UnsupportedKeys } from '../../rdb/unsupported.js';
+import { printableJson } from '../../base/printable.ts';
+import type { UnsupportedKeys } from '../../rdb/unsupported.ts';
 
 /** Returns the flag. `condition` is put before its description. */
 export function skipUnsupportedFlag(condition = ''): Option {

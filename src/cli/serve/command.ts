@@ -1,16 +1,16 @@
-import { formatAddress } from '../../net/address.js';
-import { hasNames } from '../../options/discovery.js';
-import { checkSpelling, optionsWithSecrets, withoutUnusedParts } from '../../options/environment.js';
-import type { Flag } from '../../options/flags.js';
-import { checkOpenOptions, isOneMachine, type OpenOptions, withKeptName } from '../../options/open.js';
-import { expandStatefulSet } from '../../options/stateful-set.js';
-import { DEFAULT_NAME, OPTIONS } from '../../options/table.js';
-import type { Health } from '../../status/health.js';
-import { incompletePeerTls } from '../common/credentials.js';
-import { asFileUse, asUsage, UsageError } from '../common/failure.js';
-import { warn } from '../common/output.js';
-import { runStore } from './life-cycle.js';
-import { Monitoring, type MonitoringOptions } from './monitoring.js';
+import { formatAddress } from '../../net/address.ts';
+import { hasNames } from '../../options/discovery.ts';
+import { checkSpelling, optionsWithSecrets, withoutUnusedParts } from '../../options/environment.ts';
+import type { Flag } from '../../options/flags.ts';
+import { checkOpenOptions, isOneMachine, type OpenOptions, withKeptName } from '../../options/open.ts';
+import { expandStatefulSet } from '../../options/stateful-set.ts';
+import { DEFAULT_NAME, OPTIONS } from '../../options/table.ts';
+import type { Health } from '../../status/health.ts';
+import { incompletePeerTls } from '../common/credentials.ts';
+import { asFileUse, asUsage, UsageError } from '../common/failure.ts';
+import { warn } from '../common/output.ts';
+import { runStore } from './life-cycle.ts';
+import { Monitoring, type MonitoringOptions } from './monitoring.ts';
 
 /** Runs a peer until a signal or `SHUTDOWN` ends it. `values` are the flags that set options of `open()`. */
 export async function serveCommand(

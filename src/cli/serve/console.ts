@@ -2,17 +2,17 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import type { ConsoleServer, ServeConsoleOptions } from '../../entries/console.js';
-import { isLoopback } from '../../net/address.js';
-import { readSecret } from '../../options/environment.js';
-import type { Health } from '../../status/health.js';
-import { SECRET_VARIABLES } from '../common/arguments.js';
-import { asFileUse, asUsage, UsageError } from '../common/failure.js';
-import { warn } from '../common/output.js';
-import type { Fields } from './event-log.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import type { ConsoleServer, ServeConsoleOptions } from '../../entries/console.ts';
+import { isLoopback } from '../../net/address.ts';
+import { readSecret } from '../../options/environment.ts';
+import type { Health } from '../../status/health.ts';
+import { SECRET_VARIABLES } from '../common/arguments.ts';
+import { asFileUse, asUsage, UsageError } from '../common/failure.ts';
+import { warn } from '../common/output.ts';
+import type { Fields } from './event-log.ts';
 
 /** Replacements for the errors of `serveConsole`, by their `option` property. */
 const USAGE_OF: Readonly<Record<string, string>> = {
@@ -50,7 +50,7 @@ export async function startConsole(
   flags: ConsoleAddressFlags,
   options: ServeConsoleOptions,
 ): Promise<ConsoleServer> {
-  const { serveConsole } = await import('../../entries/console.js');
+  const { serveConsole } = await import('../../entries/console.ts');
   // Node would listen on all addresses for an empty host.
   const host = flags.consoleHost || undefined;
   const address = {
@@ -98,7 +98,7 @@ export class LoggedConsole {
     const given = await asFileUse(() =>
       readSecret(consoleTokenFile, process.env[SECRET_VARIABLES.consoleToken], 'token'),
     );
-    const { storedToken, TOKEN_FILE } = await import('../../console/token.js');
+    const { storedToken, TOKEN_FILE } = await import('../../console/token.ts');
     const tokenDir = given === undefined ? (dir ?? this.#makeTemporaryDir()) : undefined;
     const token = tokenDir === undefined ? given : await storedToken(tokenDir);
     this.#server = await startConsole(health, flags, { token, writable, ...(user && { user }) });
@@ -111,7 +111,7 @@ export class LoggedConsole {
   /** Warns if the open store refuses the user. Otherwise that would be noticed only when an operator needs the page. */
   async checkUser(health: Health): Promise<void> {
     if (this.#user === undefined) return;
-    const { Access } = await import('../../console/access.js');
+    const { Access } = await import('../../console/access.ts');
     await new Access(health, this.#user).permissions().catch((error) => {
       rethrowBug(error);
       return warn(`--console-user: ${messageOf(error)}`);

@@ -1,10 +1,10 @@
 /** The log of `holdfast serve`. */
 
-import { printableJson } from '../../base/printable.js';
-import { isRewordedOnOneMachine } from '../../status/event-texts.js';
-import type { Logger } from '../../status/events.js';
-import type { PeerStatus } from '../../status/status.js';
-import { printLine } from '../common/output.js';
+import { printableJson } from '../../base/printable.ts';
+import { isRewordedOnOneMachine } from '../../status/event-texts.ts';
+import type { Logger } from '../../status/events.ts';
+import type { PeerStatus } from '../../status/status.ts';
+import { printLine } from '../common/output.ts';
 
 /** The details of an event. */
 export type Fields = Readonly<Record<string, unknown>>;

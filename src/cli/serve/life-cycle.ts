@@ -1,14 +1,14 @@
 /** The start and the end of a process that only runs a store, for `holdfast serve` and `holdfast dev`. */
 import { once } from 'node:events';
-import type { HoldfastError } from '../../base/errors.js';
-import type { OpenOptions } from '../../options/open.js';
-import type { Health } from '../../status/health.js';
-import { STEPS, stepText } from '../../status/progress.js';
-import { open } from '../../store/open/open.js';
-import type { Store } from '../../store/store.js';
-import { asUsage } from '../common/failure.js';
-import { abortOnInterrupt, Interrupted } from '../common/interrupt.js';
-import { ProgressLine } from '../common/progress.js';
+import type { HoldfastError } from '../../base/errors.ts';
+import type { OpenOptions } from '../../options/open.ts';
+import type { Health } from '../../status/health.ts';
+import { STEPS, stepText } from '../../status/progress.ts';
+import { open } from '../../store/open/open.ts';
+import type { Store } from '../../store/store.ts';
+import { asUsage } from '../common/failure.ts';
+import { abortOnInterrupt, Interrupted } from '../common/interrupt.ts';
+import { ProgressLine } from '../common/progress.ts';
 
 const PROGRESS_EVERY_MS = 250;
 

@@ -1,18 +1,18 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { formatAddress } from '../../net/address.js';
-import { isOneMachine, type OpenOptions } from '../../options/open.js';
-import { Health } from '../../status/health.js';
-import type { Store } from '../../store/store.js';
-import { UsageError } from '../common/failure.js';
-import { type ConsoleFlags, checkConsoleFlags, LoggedConsole } from './console.js';
-import { type Log, loggerOf, printingLog } from './event-log.js';
-import { openWithProgress } from './life-cycle.js';
-import { Notifier } from './notifier.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { formatAddress } from '../../net/address.ts';
+import { isOneMachine, type OpenOptions } from '../../options/open.ts';
+import { Health } from '../../status/health.ts';
+import type { Store } from '../../store/store.ts';
+import { UsageError } from '../common/failure.ts';
+import { type ConsoleFlags, checkConsoleFlags, LoggedConsole } from './console.ts';
+import { type Log, loggerOf, printingLog } from './event-log.ts';
+import { openWithProgress } from './life-cycle.ts';
+import { Notifier } from './notifier.ts';
 
 const HTTP_CONNECTIONS_MAX = 256;
 /** A connection to the HTTP port is closed after this time without traffic. */

@@ -4,13 +4,13 @@ import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { logBug } from '../../base/bugs.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { SHELL } from '../../platform/processes.js';
-import type { StoreEvents } from '../../status/events.js';
-import { SECRET_VARIABLES } from '../common/arguments.js';
-import { UsageError } from '../common/failure.js';
-import { eventText, type Log } from './event-log.js';
+import { logBug } from '../../base/bugs.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { SHELL } from '../../platform/processes.ts';
+import type { StoreEvents } from '../../status/events.ts';
+import { SECRET_VARIABLES } from '../common/arguments.ts';
+import { UsageError } from '../common/failure.ts';
+import { eventText, type Log } from './event-log.ts';
 
 const NOTIFIED: readonly string[] = [
   'failover',

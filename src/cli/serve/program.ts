@@ -1,11 +1,11 @@
 /** The flags of `holdfast serve`. Its code is imported when it runs, so that `--help` does not load the addon. */
 import { Command, Option } from 'commander';
-import { FLAGS } from '../../options/flags.js';
-import { yesOrNo } from '../../options/syntax.js';
-import { parserOf, port, SECRET_VARIABLES, wordList } from '../common/arguments.js';
-import { flagValuesOf, withFlags, withVariable } from '../common/flags.js';
-import { examples } from '../common/help.js';
-import type { MonitoringOptions } from './monitoring.js';
+import { FLAGS } from '../../options/flags.ts';
+import { yesOrNo } from '../../options/syntax.ts';
+import { parserOf, port, SECRET_VARIABLES, wordList } from '../common/arguments.ts';
+import { flagValuesOf, withFlags, withVariable } from '../common/flags.ts';
+import { examples } from '../common/help.ts';
+import type { MonitoringOptions } from './monitoring.ts';
 
 /** Returns the flags with which a console becomes reachable from another machine, or through a proxy. */
 export function consoleAddressFlags(optionOf: (flags: string, description: string) => Option): Option[] {
@@ -87,7 +87,7 @@ export function serve(): Command {
       ),
     )
     .action(async (options: MonitoringOptions, command: Command) => {
-      const { serveCommand } = await import('./command.js');
+      const { serveCommand } = await import('./command.ts');
       await serveCommand(flagValuesOf(command), options);
     });
 }

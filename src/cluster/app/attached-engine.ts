@@ -1,19 +1,19 @@
 /** The RESP worker's view of a store. Its calls bypass the application thread. */
 
 import type { MessagePort } from 'node:worker_threads';
-import { HoldfastError } from '../../base/errors.js';
-import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
-import type { EncodedExecutor } from '../../commands/executor.js';
-import type { Attachment, SiblingRequest } from '../../engine/engine.js';
-import { memoryEncodedExecutor } from '../../engine/memory-engine.js';
-import { native } from '../../native/addon.js';
-import { KeyspaceClock } from '../../native/keyspace-clock.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { FromWorker } from '../protocol.js';
-import { CallerId } from '../protocol.js';
-import { type OwnOptions, storeStatusOf } from '../store-status.js';
-import { type ReadPath, ReplicatedEncodedExecutor } from './executor.js';
-import { WorkerLink } from './worker-link.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { BlockedClients } from '../../commands/blocking/blocked-clients.ts';
+import type { EncodedExecutor } from '../../commands/executor.ts';
+import type { Attachment, SiblingRequest } from '../../engine/engine.ts';
+import { memoryEncodedExecutor } from '../../engine/memory-engine.ts';
+import { native } from '../../native/addon.ts';
+import { KeyspaceClock } from '../../native/keyspace-clock.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { FromWorker } from '../protocol.ts';
+import { CallerId } from '../protocol.ts';
+import { type OwnOptions, storeStatusOf } from '../store-status.ts';
+import { type ReadPath, ReplicatedEncodedExecutor } from './executor.ts';
+import { WorkerLink } from './worker-link.ts';
 
 /**
  * Gives another thread access to a store's commands and status. The native handles are released when that thread exits.

@@ -3,19 +3,19 @@
  * worker, and settles their promises.
  */
 
-import { isBug } from '../../base/bugs.js';
-import { copyError, HoldfastError, internalError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import type { Attempt, RequestBatch } from '../../commands/executor.js';
-import type { ShardId } from '../../engine/router.js';
-import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
-import type { Milliseconds } from '../../raft/types.js';
-import { decodeReply, errorOfLine } from '../../resp/codec/reply.js';
-import { decodeOutcome, RequestWriter } from '../entry-payload.js';
-import type { Abandoned, CallerId, FromWorker, ToShard } from '../protocol.js';
-import { PendingBatch } from './pending-batch.js';
-import { PendingQueue } from './pending-queue.js';
-import { ReadBarriers } from './read-barriers.js';
+import { isBug } from '../../base/bugs.ts';
+import { copyError, HoldfastError, internalError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import type { Attempt, RequestBatch } from '../../commands/executor.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { Argument, Encoded, ReplyValue } from '../../native/addon.ts';
+import type { Milliseconds } from '../../raft/types.ts';
+import { decodeReply, errorOfLine } from '../../resp/codec/reply.ts';
+import { decodeOutcome, RequestWriter } from '../entry-payload.ts';
+import type { Abandoned, CallerId, FromWorker, ToShard } from '../protocol.ts';
+import { PendingBatch } from './pending-batch.ts';
+import { PendingQueue } from './pending-queue.ts';
+import { ReadBarriers } from './read-barriers.ts';
 
 /** Maximum size of an encoded request. It must fit into a frame. */
 export const REQUEST_BYTES_MAX = 516 * 1024 * 1024;

@@ -1,12 +1,12 @@
-import { logBug } from '../../base/bugs.js';
-import { limits } from '../../base/limits.js';
-import { delay, within } from '../../base/wait.js';
-import type { CheckedOptions } from '../../options/open.js';
-import { untilReplaced } from '../damage/replacement.js';
-import { hasSuccessor } from '../members/join-and-leave.js';
-import type { UnsafeClose } from '../protocol.js';
-import { POLL_MS } from '../sharing/directory-access.js';
-import type { Peer } from './peer.js';
+import { logBug } from '../../base/bugs.ts';
+import { limits } from '../../base/limits.ts';
+import { delay, within } from '../../base/wait.ts';
+import type { CheckedOptions } from '../../options/open.ts';
+import { untilReplaced } from '../damage/replacement.ts';
+import { hasSuccessor } from '../members/join-and-leave.ts';
+import type { UnsafeClose } from '../protocol.ts';
+import { POLL_MS } from '../sharing/directory-access.ts';
+import type { Peer } from './peer.ts';
 
 /** How long a closing standby waits for the lock of an active process that has disconnected, and may only be paused. */
 const ORPHAN_WAIT_MS = 1_000;

@@ -3,15 +3,15 @@
  * `native/src/binding/calls/deferred.rs`.
  */
 
-import { copyError, HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
-import { Waiters } from '../../base/wait.js';
-import { native } from '../../native/addon.js';
-import type { AsyncHandle } from '../../native/addon-nonblocking.js';
-import { decodeOutcome } from '../entry-payload.js';
-import { type Decode, type Pending, PendingRequest } from './client.js';
-import type { Mailbox } from './mailbox.js';
+import { copyError, HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { clearTimeout, setTimeout } from '../../base/timers.ts';
+import { Waiters } from '../../base/wait.ts';
+import { native } from '../../native/addon.ts';
+import type { AsyncHandle } from '../../native/addon-nonblocking.ts';
+import { decodeOutcome } from '../entry-payload.ts';
+import { type Decode, type Pending, PendingRequest } from './client.ts';
+import type { Mailbox } from './mailbox.ts';
 
 const TIMED_OUT = 'the read took longer than timeoutMs, because it is slow or waited for a slow command';
 

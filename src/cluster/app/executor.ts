@@ -4,10 +4,10 @@
  * lease, and otherwise after a read barrier. A read that would block this thread is deferred to another (rule G10).
  */
 
-import { attempt, isBug } from '../../base/bugs.js';
-import { copyError, HoldfastError } from '../../base/errors.js';
-import { stopwatchMs } from '../../base/histogram.js';
-import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';
+import { attempt, isBug } from '../../base/bugs.ts';
+import { copyError, HoldfastError } from '../../base/errors.ts';
+import { stopwatchMs } from '../../base/histogram.ts';
+import type { BlockedClients } from '../../commands/blocking/blocked-clients.ts';
 import {
   type Attempt,
   addressedArgv,
@@ -18,11 +18,11 @@ import {
   type ReadStrategy,
   type Request,
   type RequestBatch,
-} from '../../commands/executor.js';
-import { argumentBytes, checkArgumentBytes } from '../../commands/request-size.js';
-import { runsScript, withCaller } from '../../commands/script-caller.js';
-import type { Bulk } from '../../commands/variants.js';
-import { type Route, routeOf, routeOfAll } from '../../engine/router.js';
+} from '../../commands/executor.ts';
+import { argumentBytes, checkArgumentBytes } from '../../commands/request-size.ts';
+import { runsScript, withCaller } from '../../commands/script-caller.ts';
+import type { Bulk } from '../../commands/variants.ts';
+import { type Route, routeOf, routeOfAll } from '../../engine/router.ts';
 import {
   type Argument,
   type Encoded,
@@ -30,14 +30,14 @@ import {
   native,
   type ReplyEncoding,
   type ReplyValue,
-} from '../../native/addon.js';
-import type { AsyncHandle } from '../../native/addon-nonblocking.js';
-import { withSameTouch } from '../../native/no-touch.js';
-import { timeSlice } from '../../native/time-slice.js';
-import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
-import type { DeferredReads } from './deferred-reads.js';
-import { PatientReads } from './patient-reads.js';
-import { loadOnOtherShards } from './script-loads.js';
+} from '../../native/addon.ts';
+import type { AsyncHandle } from '../../native/addon-nonblocking.ts';
+import { withSameTouch } from '../../native/no-touch.ts';
+import { timeSlice } from '../../native/time-slice.ts';
+import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.ts';
+import type { DeferredReads } from './deferred-reads.ts';
+import { PatientReads } from './patient-reads.ts';
+import { loadOnOtherShards } from './script-loads.ts';
 
 /** Longer encoded replies are returned as Buffers, shorter ones as strings. */
 const TEXT_BYTES_MAX = 4096;

@@ -1,10 +1,10 @@
-import type { ShardId } from '../../engine/router.js';
-import { native } from '../../native/addon.js';
-import type { CheckedOptions } from '../../options/open.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import { limitFreshness, stalenessOf } from '../freshness.js';
-import { newTimings, type ShardTimings } from '../timings.js';
+import type { ShardId } from '../../engine/router.ts';
+import { native } from '../../native/addon.ts';
+import type { CheckedOptions } from '../../options/open.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import { limitFreshness, stalenessOf } from '../freshness.ts';
+import { newTimings, type ShardTimings } from '../timings.ts';
 
 /** Creates the keyspace of each shard, and returns their ids. */
 export function createKeyspaces({ shards, memoryLimit, limits }: CheckedOptions): readonly number[] {

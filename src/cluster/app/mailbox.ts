@@ -4,18 +4,18 @@
  * `MessagePort`.
  */
 
-import { logBug } from '../../base/bugs.js';
-import { type HoldfastError, toHoldfastError } from '../../base/errors.js';
-import { setImmediate, setTimeout } from '../../base/timers.js';
-import { wordAt } from '../../disk/byte-cursor.js';
-import type { ShardId } from '../../engine/router.js';
-import { native } from '../../native/addon.js';
-import type { NativeLogCaller } from '../../native/addon-log.js';
-import { listenForWakeUps } from '../../native/wake-up-socket.js';
-import type { Milliseconds } from '../../raft/types.js';
-import type { RequestWriter } from '../entry-payload.js';
-import type { CallerId } from '../protocol.js';
-import { type Channel, type Post, ShardClient } from './client.js';
+import { logBug } from '../../base/bugs.ts';
+import { type HoldfastError, toHoldfastError } from '../../base/errors.ts';
+import { setImmediate, setTimeout } from '../../base/timers.ts';
+import { wordAt } from '../../disk/byte-cursor.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { native } from '../../native/addon.ts';
+import type { NativeLogCaller } from '../../native/addon-log.ts';
+import { listenForWakeUps } from '../../native/wake-up-socket.ts';
+import type { Milliseconds } from '../../raft/types.ts';
+import type { RequestWriter } from '../entry-payload.ts';
+import type { CallerId } from '../protocol.ts';
+import { type Channel, type Post, ShardClient } from './client.ts';
 
 const BLOCK_HEADER_BYTES = 6;
 /** A block with this number instead of a shard contains the outcome of one deferred read. */

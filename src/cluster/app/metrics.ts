@@ -1,14 +1,14 @@
-import { attempt, logBug } from '../../base/bugs.js';
-import { addDuration, histogramOf, newDurations } from '../../base/histogram.js';
-import { within } from '../../base/wait.js';
-import type { ShardId } from '../../engine/router.js';
-import { native } from '../../native/addon.js';
-import type { ReadCounts } from '../../native/addon-read-lease.js';
-import type { ClusterMetrics, ShardData, ShardMetrics } from '../../status/metrics.js';
-import type { ShardStatus, StoreStatus } from '../../status/status.js';
-import type { WorkerEvent } from '../protocol.js';
-import type { ShardTimings } from '../timings.js';
-import type { Peer } from './peer.js';
+import { attempt, logBug } from '../../base/bugs.ts';
+import { addDuration, histogramOf, newDurations } from '../../base/histogram.ts';
+import { within } from '../../base/wait.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { native } from '../../native/addon.ts';
+import type { ReadCounts } from '../../native/addon-read-lease.ts';
+import type { ClusterMetrics, ShardData, ShardMetrics } from '../../status/metrics.ts';
+import type { ShardStatus, StoreStatus } from '../../status/status.ts';
+import type { WorkerEvent } from '../protocol.ts';
+import type { ShardTimings } from '../timings.ts';
+import type { Peer } from './peer.ts';
 
 /** How long a scrape waits for the shard worker: half of Prometheus's default scrape timeout. */
 export const STATUS_MS = 5_000;

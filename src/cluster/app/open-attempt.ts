@@ -3,11 +3,11 @@
  * directory discards the record of a cluster that no longer exists (C15).
  */
 
-import type { HoldfastError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import type { CheckedOptions } from '../../options/open.js';
-import { canRepair } from '../damage/repair.js';
-import { KEYS_DROPPED } from '../protocol.js';
+import type { HoldfastError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import type { CheckedOptions } from '../../options/open.ts';
+import { canRepair } from '../damage/repair.ts';
+import { KEYS_DROPPED } from '../protocol.ts';
 
 /** One attempt to start a peer within a call of `open()`. */
 export interface OpenAttempt {

@@ -1,5 +1,5 @@
-import { ProgressWatch, type Work } from '../../status/progress.js';
-import type { Clock } from '../clock.js';
+import { ProgressWatch, type Work } from '../../status/progress.ts';
+import type { Clock } from '../clock.ts';
 
 /**
  * The timeout of `open()`, which limits the time without progress (rule S7). Measured progress restarts it. A wait that

@@ -1,11 +1,11 @@
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError, storeClosed } from '../../base/errors.js';
-import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
-import type { Executor } from '../../commands/executor.js';
-import type { Bulk } from '../../commands/variants.js';
-import { hasRescue } from '../../disk/identity.js';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError, storeClosed } from '../../base/errors.ts';
+import { BlockedClients } from '../../commands/blocking/blocked-clients.ts';
+import type { Executor } from '../../commands/executor.ts';
+import type { Bulk } from '../../commands/variants.ts';
+import { hasRescue } from '../../disk/identity.ts';
 import {
   type Cluster,
   type Engine,
@@ -13,36 +13,36 @@ import {
   type ReadErrorFactory,
   type SiblingRequest,
   StoreReads,
-} from '../../engine/engine.js';
-import { loadKeys } from '../../engine/load.js';
-import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import { shardOfSlot } from '../../engine/router.js';
-import { type Argument, type HandleMode, type NativeHandle, native } from '../../native/addon.js';
-import type { PeerCredentials } from '../../net/tls.js';
-import type { CheckedOptions } from '../../options/open.js';
-import { isLeftBehind } from '../../status/disk-stall.js';
-import type { StoreEvents } from '../../status/events.js';
-import type { ClusterMetrics } from '../../status/metrics.js';
-import type { Work } from '../../status/progress.js';
-import type { RespPort, StoreStatus } from '../../status/status.js';
-import { type Clock, guardedClock } from '../clock.js';
-import { failureOf } from '../failure.js';
-import type { UnsafeClose, WorkerEvent } from '../protocol.js';
-import { decodeText, type ShardClient } from './client.js';
+} from '../../engine/engine.ts';
+import { loadKeys } from '../../engine/load.ts';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.ts';
+import { shardOfSlot } from '../../engine/router.ts';
+import { type Argument, type HandleMode, type NativeHandle, native } from '../../native/addon.ts';
+import type { PeerCredentials } from '../../net/tls.ts';
+import type { CheckedOptions } from '../../options/open.ts';
+import { isLeftBehind } from '../../status/disk-stall.ts';
+import type { StoreEvents } from '../../status/events.ts';
+import type { ClusterMetrics } from '../../status/metrics.ts';
+import type { Work } from '../../status/progress.ts';
+import type { RespPort, StoreStatus } from '../../status/status.ts';
+import { type Clock, guardedClock } from '../clock.ts';
+import { failureOf } from '../failure.ts';
+import type { UnsafeClose, WorkerEvent } from '../protocol.ts';
+import { decodeText, type ShardClient } from './client.ts';
 import {
   type ExecutorDeps,
   LOCAL_READS,
   type ReadPath,
   ReplicatedEncodedExecutor,
   ReplicatedExecutor,
-} from './executor.js';
-import { PeerMetrics } from './metrics.js';
-import { nextAttempt, type OpenAttempt } from './open-attempt.js';
-import { Opening } from './opening.js';
-import { Peer } from './peer.js';
-import { processPeerPlatform } from './platform.js';
-import { QuorumWatch } from './quorum-watch.js';
-import { Reporter } from './reporter.js';
+} from './executor.ts';
+import { PeerMetrics } from './metrics.ts';
+import { nextAttempt, type OpenAttempt } from './open-attempt.ts';
+import { Opening } from './opening.ts';
+import { Peer } from './peer.ts';
+import { processPeerPlatform } from './platform.ts';
+import { QuorumWatch } from './quorum-watch.ts';
+import { Reporter } from './reporter.ts';
 
 /** The engine of a store with a Raft log. `PartialModeEngine` extends it for partial replication (the `copies` option). */
 export class PeerEngine implements Engine, Cluster {

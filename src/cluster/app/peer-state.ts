@@ -2,9 +2,9 @@
  * The state of a peer, which `docs/design.md` draws. It has two dimensions, because the directory lock can become free at any
  * time: a standby may be promoted before `open()` has resolved, or after `close()` has begun.
  */
-import { invariant } from '../../raft/invariant.js';
-import type { Debug } from '../../raft/types.js';
-import type { Standby } from '../sharing/standby.js';
+import { invariant } from '../../raft/invariant.ts';
+import type { Debug } from '../../raft/types.ts';
+import type { Standby } from '../sharing/standby.ts';
 
 /** How far the peer is between `open()` and the end of `close()`. */
 export type Phase = 'opening' | 'open' | 'closing' | 'faulted' | 'closed';

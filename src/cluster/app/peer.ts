@@ -3,22 +3,22 @@
  * on the application's thread and makes every transition. `PeerWorker` executes the steps that involve the shards.
  */
 
-import { attempt, isBug, logBug, rethrowBug } from '../../base/bugs.js';
-import { HoldfastError, internalError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { deferred, delay } from '../../base/wait.js';
-import type { StoredIdentity } from '../../disk/identity.js';
-import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
-import type { MemberId } from '../../raft/types.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { Clock } from '../clock.js';
-import { LOST_CODES } from '../damage/repair.js';
-import { isDamage, rescue } from '../damage/rescue.js';
-import { prefixed } from '../debug.js';
-import { serveListPeers } from '../discovery/function-reader.js';
-import { failureOf } from '../failure.js';
-import { newId } from '../members/bootstrap.js';
+import { attempt, isBug, logBug, rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError, internalError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { deferred, delay } from '../../base/wait.ts';
+import type { StoredIdentity } from '../../disk/identity.ts';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.ts';
+import { type CheckedOptions, workerSettingsOf } from '../../options/open.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { Clock } from '../clock.ts';
+import { LOST_CODES } from '../damage/repair.ts';
+import { isDamage, rescue } from '../damage/rescue.ts';
+import { prefixed } from '../debug.ts';
+import { serveListPeers } from '../discovery/function-reader.ts';
+import { failureOf } from '../failure.ts';
+import { newId } from '../members/bootstrap.ts';
 import {
   CallerId,
   type Failure,
@@ -29,20 +29,20 @@ import {
   type ShardVoteState,
   type WorkerEvent,
   type WorkerSetup,
-} from '../protocol.js';
-import { ActiveWait } from '../sharing/active-wait.js';
-import { DirectoryAccess, POLL_MS } from '../sharing/directory-access.js';
-import type { OptionListener } from '../sharing/option-watch.js';
-import { standbySetupOf } from '../sharing/settings.js';
-import { Standby, TRY_EVERY_MS } from '../sharing/standby.js';
-import { nameAmong, storeStatusOf } from '../store-status.js';
-import type { ShardClient } from './client.js';
-import { Closing, type ClosingListener } from './closing.js';
-import { LocalShards } from './local-shards.js';
-import { type DirectoryRole, PeerState } from './peer-state.js';
-import type { PeerPlatform } from './platform.js';
-import { portsOf, Threads } from './threads.js';
-import { WorkerLink } from './worker-link.js';
+} from '../protocol.ts';
+import { ActiveWait } from '../sharing/active-wait.ts';
+import { DirectoryAccess, POLL_MS } from '../sharing/directory-access.ts';
+import type { OptionListener } from '../sharing/option-watch.ts';
+import { standbySetupOf } from '../sharing/settings.ts';
+import { Standby, TRY_EVERY_MS } from '../sharing/standby.ts';
+import { nameAmong, storeStatusOf } from '../store-status.ts';
+import type { ShardClient } from './client.ts';
+import { Closing, type ClosingListener } from './closing.ts';
+import { LocalShards } from './local-shards.ts';
+import { type DirectoryRole, PeerState } from './peer-state.ts';
+import type { PeerPlatform } from './platform.ts';
+import { portsOf, Threads } from './threads.ts';
+import { WorkerLink } from './worker-link.ts';
 
 /** Errors that mean that this process can never be promoted. */
 const FINAL_CODES: ReadonlySet<unknown> = new Set(['FOREIGN', 'VERSION']);

@@ -1,6 +1,6 @@
-import type { RequestBatch } from '../../commands/executor.js';
-import type { Encoded } from '../../native/addon.js';
-import type { Decode, Pending } from './client.js';
+import type { RequestBatch } from '../../commands/executor.ts';
+import type { Encoded } from '../../native/addon.ts';
+import type { Decode, Pending } from './client.ts';
 
 /** A batch of requests that share one promise. Receives their outcomes in request order. */
 export class PendingBatch implements Pending {

@@ -1,9 +1,9 @@
-import { startThread } from '../../native/threads.js';
-import type { Debug } from '../../raft/types.js';
-import { processDebug } from '../debug.js';
-import { type DirectoryPlatform, processDirectories } from '../sharing/directory-access.js';
-import { createKeyspaces } from './local-shards.js';
-import type { Mailbox } from './mailbox.js';
+import { startThread } from '../../native/threads.ts';
+import type { Debug } from '../../raft/types.ts';
+import { processDebug } from '../debug.ts';
+import { type DirectoryPlatform, processDirectories } from '../sharing/directory-access.ts';
+import { createKeyspaces } from './local-shards.ts';
+import type { Mailbox } from './mailbox.ts';
 
 /** What a `Peer` needs from the operating system and the addon. The simulator replaces this, and runs the rest unchanged. */
 export interface PeerPlatform extends DirectoryPlatform {

@@ -1,6 +1,6 @@
-import type { ShardId } from '../../engine/router.js';
-import type { Timers } from '../../raft/types.js';
-import { type Clock, processClock } from '../clock.js';
+import type { ShardId } from '../../engine/router.ts';
+import type { Timers } from '../../raft/types.ts';
+import { type Clock, processClock } from '../clock.ts';
 
 /** A shard may be leaderless for the longer of these two durations. Even an election with split votes takes less. */
 const LEADERLESS_MS = 2_000;

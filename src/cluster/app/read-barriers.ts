@@ -1,8 +1,8 @@
 /** The read barriers of one calling thread in one shard (section 2.10). */
 
-import type { HoldfastError } from '../../base/errors.js';
-import { type Deferred, deferred } from '../../base/wait.js';
-import type { Milliseconds } from '../../raft/types.js';
+import type { HoldfastError } from '../../base/errors.ts';
+import { type Deferred, deferred } from '../../base/wait.ts';
+import type { Milliseconds } from '../../raft/types.ts';
 
 /** After a wait under the read lease is refused, barriers go straight to the leader for this long. */
 const REFUSED_MS = 100;

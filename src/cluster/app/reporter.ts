@@ -1,6 +1,6 @@
 import type { EventEmitter } from 'node:events';
-import { throwUncaught } from '../../base/uncaught.js';
-import type { StoreEvents } from '../../status/events.js';
+import { throwUncaught } from '../../base/uncaught.ts';
+import type { StoreEvents } from '../../status/events.ts';
 
 /** The events that become a process warning if nobody listens. */
 type Warning = 'unsafeClose' | 'unlisted' | 'listFailed' | 'backupFailed' | 'emptyArchive' | 'optionsDiffer';

@@ -4,11 +4,11 @@
  */
 
 import { createHash } from 'node:crypto';
-import { logBug } from '../../base/bugs.js';
-import type { Request } from '../../commands/executor.js';
-import { runsScript, withoutCaller } from '../../commands/script-caller.js';
-import type { Route } from '../../engine/router.js';
-import type { ShardClient } from './client.js';
+import { logBug } from '../../base/bugs.ts';
+import type { Request } from '../../commands/executor.ts';
+import { runsScript, withoutCaller } from '../../commands/script-caller.ts';
+import type { Route } from '../../engine/router.ts';
+import type { ShardClient } from './client.ts';
 
 const REMEMBERED_MAX = 10_000;
 

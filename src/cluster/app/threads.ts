@@ -1,17 +1,17 @@
 /** Starts and stops the shard worker of a peer, which starts all further threads. */
 
 import { MessageChannel, type MessagePort, type Transferable, type Worker } from 'node:worker_threads';
-import { isBug, logBug } from '../../base/bugs.js';
-import { postableBug } from '../../base/errors.js';
-import { newDurations } from '../../base/histogram.js';
-import { messageOf } from '../../base/kinds.js';
-import { limits } from '../../base/limits.js';
-import { deferred, firstEvent, within } from '../../base/wait.js';
-import type { CheckedOptions } from '../../options/open.js';
-import { failureOf } from '../failure.js';
-import type { FromWorker, WorkerSetup } from '../protocol.js';
-import type { PeerPlatform } from './platform.js';
-import type { WorkerLink } from './worker-link.js';
+import { isBug, logBug } from '../../base/bugs.ts';
+import { postableBug } from '../../base/errors.ts';
+import { newDurations } from '../../base/histogram.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { limits } from '../../base/limits.ts';
+import { deferred, firstEvent, within } from '../../base/wait.ts';
+import type { CheckedOptions } from '../../options/open.ts';
+import { failureOf } from '../failure.ts';
+import type { FromWorker, WorkerSetup } from '../protocol.ts';
+import type { PeerPlatform } from './platform.ts';
+import type { WorkerLink } from './worker-link.ts';
 
 /** How long the worker gets to exit, and its grace period for replying after a step of `close()` times out. */
 const STOP_MS = 5_000;

@@ -1,17 +1,17 @@
 /** Connects a calling thread to the shard worker: the mailbox carries writes, and a message port carries the rest. */
 
 import type { MessagePort, Transferable, Worker } from 'node:worker_threads';
-import { rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { within } from '../../base/wait.js';
-import { NO_REPLY, type SiblingRequest } from '../../engine/engine.js';
-import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
-import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.js';
-import type { ShardClient } from './client.js';
-import { DeferredReads } from './deferred-reads.js';
-import { Mailbox } from './mailbox.js';
-import { STATUS_MS } from './metrics.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { within } from '../../base/wait.ts';
+import { NO_REPLY, type SiblingRequest } from '../../engine/engine.ts';
+import { type LinkMessage, ThreadLink } from '../../native/thread-link.ts';
+import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.ts';
+import type { ShardClient } from './client.ts';
+import { DeferredReads } from './deferred-reads.ts';
+import { Mailbox } from './mailbox.ts';
+import { STATUS_MS } from './metrics.ts';
 
 /** The calling side of the link, in the application thread or in the RESP worker. */
 export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {

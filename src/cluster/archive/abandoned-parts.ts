@@ -1,6 +1,6 @@
 /** Deletes the parts of snapshots that will never be completed, for example after a crash (rule B9). */
-import { folders, type ListedTimeline, type Place, partsIn, snapshotsIn } from './layout.js';
-import { type Objects, unlessDamaged } from './objects.js';
+import { folders, type ListedTimeline, type Place, partsIn, snapshotsIn } from './layout.ts';
+import { type Objects, unlessDamaged } from './objects.ts';
 
 /**
  * An upload counts as abandoned when its newest part is this old. The uploader gives up after half of this time, which leaves

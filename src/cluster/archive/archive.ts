@@ -3,15 +3,15 @@
  * arguments and results are plain data, so that they can run on another thread (`thread.ts`).
  */
 import { randomBytes } from 'node:crypto';
-import { rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf } from '../../base/kinds.js';
-import type { ArchiveOrigin, RestorePoint } from '../../disk/archive-origin.js';
-import { newerFormat } from '../../disk/durable-file.js';
-import type { CheckedBackupOptions } from '../../options/backup.js';
-import type { EntryId } from '../../raft/types.js';
-import { ABANDONED_MS } from './abandoned-parts.js';
-import { ShardHistory, type Step } from './history.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf } from '../../base/kinds.ts';
+import type { ArchiveOrigin, RestorePoint } from '../../disk/archive-origin.ts';
+import { newerFormat } from '../../disk/durable-file.ts';
+import type { CheckedBackupOptions } from '../../options/backup.ts';
+import type { EntryId } from '../../raft/types.ts';
+import { ABANDONED_MS } from './abandoned-parts.ts';
+import { ShardHistory, type Step } from './history.ts';
 import {
   FORMAT,
   folders,
@@ -28,13 +28,13 @@ import {
   partsOf,
   type ShardProgress,
   type Timeline,
-} from './layout.js';
-import { archiveDamage, archiveError, Objects, problemOf, unlessDamaged, withRemedy } from './objects.js';
-import { type ArchiveState, grantIdOf } from './one-writer.js';
-import { probe } from './probe.js';
-import { newestState, versionAt } from './restore-plan.js';
-import { prune, storageTime } from './retention.js';
-import type { ObjectStorage } from './storage/storage.js';
+} from './layout.ts';
+import { archiveDamage, archiveError, Objects, problemOf, unlessDamaged, withRemedy } from './objects.ts';
+import { type ArchiveState, grantIdOf } from './one-writer.ts';
+import { probe } from './probe.ts';
+import { newestState, versionAt } from './restore-plan.ts';
+import { prune, storageTime } from './retention.ts';
+import type { ObjectStorage } from './storage/storage.ts';
 
 /** Limits how often {@link Archive.chain} reads a shard, because an untrusted archive can list new snapshots forever. */
 const CHAIN_ATTEMPTS = 5;

@@ -9,8 +9,8 @@
  *                    |       `- log                  a deposed leader has uploaded this one late
  *                 snapshot
  */
-import type { RestorePoint } from '../../disk/archive-origin.js';
-import type { EntryId, LogIndex } from '../../raft/types.js';
+import type { RestorePoint } from '../../disk/archive-origin.ts';
+import type { EntryId, LogIndex } from '../../raft/types.ts';
 import {
   compareEntryIds,
   folders,
@@ -23,8 +23,8 @@ import {
   snapshotsIn,
   startOf,
   type Timeline,
-} from './layout.js';
-import { type Objects, unlessDamaged } from './objects.js';
+} from './layout.ts';
+import { type Objects, unlessDamaged } from './objects.ts';
 
 /** One step of a restore: start empty, load a snapshot, replay a log object, or switch to the next cluster's log. */
 export type Step =

@@ -12,12 +12,12 @@
  *     history/N/shard-S/parts/ID-NUMBER            8 MiB of the RDB file of a snapshot
  */
 
-import { limits } from '../../base/limits.js';
-import { type RestoredStart, restoredEntryId } from '../../disk/archive-origin.js';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import type { HistoryPoint } from '../../disk/log-history.js';
-import type { EntryId } from '../../raft/types.js';
-import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/storage.js';
+import { limits } from '../../base/limits.ts';
+import { type RestoredStart, restoredEntryId } from '../../disk/archive-origin.ts';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import type { HistoryPoint } from '../../disk/log-history.ts';
+import type { EntryId } from '../../raft/types.ts';
+import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/storage.ts';
 
 /** The version of this layout. */
 export const FORMAT = 1;

@@ -1,11 +1,11 @@
 /** Stores and reads the objects of one archive, each with a checksum. Log objects are compressed. */
 import { crc32 } from 'node:zlib';
-import { rethrowBug } from '../../base/bugs.js';
-import { tagged, tagOf } from '../../base/error-tags.js';
-import { HoldfastError } from '../../base/errors.js';
-import type { Shape } from '../../base/json-shape.js';
-import { messageOf } from '../../base/kinds.js';
-import { native } from '../../native/addon.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { tagged, tagOf } from '../../base/error-tags.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import type { Shape } from '../../base/json-shape.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { native } from '../../native/addon.ts';
 import {
   bytesMaxOf,
   FORMAT,
@@ -18,7 +18,7 @@ import {
   numbered,
   type Timeline,
   timelinesIn,
-} from './layout.js';
+} from './layout.ts';
 import {
   ARCHIVE_IDENTITY,
   type ArchiveIdentity,
@@ -26,8 +26,8 @@ import {
   parseJson,
   timelineShape,
   WITH_IDENTITY,
-} from './shapes.js';
-import type { ObjectStorage } from './storage/storage.js';
+} from './shapes.ts';
+import type { ObjectStorage } from './storage/storage.ts';
 
 /** Each object ends with a line of eight hexadecimal digits, so that the small ones remain readable text. */
 export const CHECKSUM_BYTES = 10;

@@ -3,11 +3,11 @@
  * kind of start, and by a running store after each read. docs/consensus/archive.md has the state diagram.
  */
 import { createHash } from 'node:crypto';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import { type HistoryPoint, hasRivalTerm, includes, type LogHistory } from '../../disk/log-history.js';
-import type { Term } from '../../raft/types.js';
-import { compareEntryIds, type ShardProgress, type Timeline, type Writer } from './layout.js';
-import type { StoredManifest } from './objects.js';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import { type HistoryPoint, hasRivalTerm, includes, type LogHistory } from '../../disk/log-history.ts';
+import type { Term } from '../../raft/types.ts';
+import { compareEntryIds, type ShardProgress, type Timeline, type Writer } from './layout.ts';
+import type { StoredManifest } from './objects.ts';
 
 /** A cluster's exclusive lease on the archive expires after this many upload intervals without a renewal. */
 export const SILENT_INTERVALS = 6;

@@ -1,8 +1,8 @@
 /** Tests what a restore needs from the storage, besides the backups (rule B1). */
-import { rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { folders } from './layout.js';
-import type { Objects } from './objects.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { folders } from './layout.ts';
+import type { Objects } from './objects.ts';
 
 /** The result of {@link probe}. */
 export interface Probed {

@@ -1,7 +1,7 @@
 /** Decides what a cluster without data starts with (rules B5 and B6). */
-import type { RestoredStart, RestorePoint } from '../../disk/archive-origin.js';
-import { nextRollCallTerm } from '../../raft/generation.js';
-import { ShardHistory } from './history.js';
+import type { RestoredStart, RestorePoint } from '../../disk/archive-origin.ts';
+import { nextRollCallTerm } from '../../raft/generation.ts';
+import { ShardHistory } from './history.ts';
 import {
   compareEntryIds,
   firstTermOf,
@@ -11,8 +11,8 @@ import {
   newestEntryId,
   type Place,
   type Timeline,
-} from './layout.js';
-import { archiveDamage, type Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.js';
+} from './layout.ts';
+import { archiveDamage, type Objects, PUT_BACK_OR_REWIND, unlessDamaged } from './objects.ts';
 
 /** The timeline whose newest state a restore loads, with its last manifest. */
 export interface Source {

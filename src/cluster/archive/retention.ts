@@ -1,9 +1,9 @@
 /** Deletes objects that no state within the retention period needs. Always keeps the newest restorable state (B9). */
 
-import { messageOf } from '../../base/kinds.js';
-import type { RestorePoint } from '../../disk/archive-origin.js';
-import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.js';
-import { isBase, ShardHistory } from './history.js';
+import { messageOf } from '../../base/kinds.ts';
+import type { RestorePoint } from '../../disk/archive-origin.ts';
+import { deleteAbandonedParts, type Lifetime } from './abandoned-parts.ts';
+import { isBase, ShardHistory } from './history.ts';
 import {
   compareEntryIds,
   firstTermOf,
@@ -16,10 +16,10 @@ import {
   partsOf,
   type SnapshotObject,
   type Timeline,
-} from './layout.js';
-import { archiveDamage, type Objects, unlessDamaged, withRemedy } from './objects.js';
-import { lostBaseText } from './restore-plan.js';
-import type { StoredObject } from './storage/storage.js';
+} from './layout.ts';
+import { archiveDamage, type Objects, unlessDamaged, withRemedy } from './objects.ts';
+import { lostBaseText } from './restore-plan.ts';
+import type { StoredObject } from './storage/storage.ts';
 
 /** How many `timelines/N` records are downloaded concurrently. */
 const READS_AT_ONCE = 16;

@@ -17,11 +17,11 @@ import {
   type Shape,
   shapeOf,
   string,
-} from '../../base/json-shape.js';
-import { limits } from '../../base/limits.js';
-import { RESTORED_START } from '../../disk/archive-origin.js';
-import { ENTRY_ID } from '../../disk/entry-id-shape.js';
-import type { Manifest, ShardProgress, Timeline, Writer } from './layout.js';
+} from '../../base/json-shape.ts';
+import { limits } from '../../base/limits.ts';
+import { RESTORED_START } from '../../disk/archive-origin.ts';
+import { ENTRY_ID } from '../../disk/entry-id-shape.ts';
+import type { Manifest, ShardProgress, Timeline, Writer } from './layout.ts';
 
 /**
  * Nesting limit. Unknown fields from later releases are not validated, and copying a deeply nested value to another

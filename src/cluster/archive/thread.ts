@@ -3,13 +3,13 @@
  * shard worker for longer than a heartbeat can wait.
  */
 import type { Worker } from 'node:worker_threads';
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError, storeClosed } from '../../base/errors.js';
-import { codeOf } from '../../base/kinds.js';
-import { ThreadLink } from '../../native/thread-link.js';
-import { startThread } from '../../native/threads.js';
-import type { CheckedBackupOptions } from '../../options/backup.js';
-import type { ArchiveCalls } from './archive.js';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError, storeClosed } from '../../base/errors.ts';
+import { codeOf } from '../../base/kinds.ts';
+import { ThreadLink } from '../../native/thread-link.ts';
+import { startThread } from '../../native/threads.ts';
+import type { CheckedBackupOptions } from '../../options/backup.ts';
+import type { ArchiveCalls } from './archive.ts';
 
 /** A handle to an archive that runs on its own thread. */
 export interface OpenArchive {

@@ -1,6 +1,6 @@
-import type { RestorePoint } from '../../disk/archive-origin.js';
-import { nextRollCallTerm } from '../../raft/generation.js';
-import { ShardHistory } from './history.js';
+import type { RestorePoint } from '../../disk/archive-origin.ts';
+import { nextRollCallTerm } from '../../raft/generation.ts';
+import { ShardHistory } from './history.ts';
 import {
   firstTermOf,
   folders,
@@ -9,10 +9,10 @@ import {
   objectsIn,
   ownersUpTo,
   type Timeline,
-} from './layout.js';
-import { archiveError, type Objects, type StoredManifest, timelineError, unlessDamaged } from './objects.js';
-import { sourceOf, startAt } from './restore-plan.js';
-import type { StoredObject } from './storage/storage.js';
+} from './layout.ts';
+import { archiveError, type Objects, type StoredManifest, timelineError, unlessDamaged } from './objects.ts';
+import { sourceOf, startAt } from './restore-plan.ts';
+import type { StoredObject } from './storage/storage.ts';
 
 /** A timeline, with its start time by the storage's clock and its last manifest. */
 export interface StoredTimeline {

@@ -1,12 +1,12 @@
 /** The entry point of the thread that executes the calls of an archive. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { rethrowBug } from '../../base/bugs.js';
-import { queueMicrotask } from '../../base/timers.js';
-import { ThreadLink } from '../../native/thread-link.js';
-import type { CheckedBackupOptions } from '../../options/backup.js';
-import { Archive } from './archive.js';
-import { openStorage } from './storage/index.js';
-import type { ArchiveThread } from './thread.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { queueMicrotask } from '../../base/timers.ts';
+import { ThreadLink } from '../../native/thread-link.ts';
+import type { CheckedBackupOptions } from '../../options/backup.ts';
+import { Archive } from './archive.ts';
+import { openStorage } from './storage/index.ts';
+import type { ArchiveThread } from './thread.ts';
 
 if (parentPort === null) throw new Error('this file is the entry point of a worker thread');
 const options: CheckedBackupOptions = workerData;

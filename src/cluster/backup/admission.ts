@@ -4,21 +4,21 @@
  * unreachable, a restarted store serves anyway, unless its newly bootstrapped cluster has yet to get the write lease.
  */
 
-import { logBug } from '../../base/bugs.js';
-import { restoredEntryId } from '../../disk/archive-origin.js';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import type { CheckedBackupOptions } from '../../options/backup.js';
-import { electorateOf } from '../../raft/configuration.js';
-import type { Milliseconds } from '../../raft/types.js';
-import type { ArchiveCalls } from '../archive/archive.js';
-import { type ArchiveState, descends, supersededBy } from '../archive/one-writer.js';
-import type { Clock } from '../clock.js';
-import { timeOf } from '../entry-payload.js';
-import type { ArchiveWait, Bootstrapped } from '../protocol.js';
-import type { Ownership } from './ownership.js';
-import { type Continued, whyNotStarted } from './ownership-messages.js';
-import { LISTEN_MS } from './restore.js';
-import type { UploadedShard } from './uploader.js';
+import { logBug } from '../../base/bugs.ts';
+import { restoredEntryId } from '../../disk/archive-origin.ts';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import type { CheckedBackupOptions } from '../../options/backup.ts';
+import { electorateOf } from '../../raft/configuration.ts';
+import type { Milliseconds } from '../../raft/types.ts';
+import type { ArchiveCalls } from '../archive/archive.ts';
+import { type ArchiveState, descends, supersededBy } from '../archive/one-writer.ts';
+import type { Clock } from '../clock.ts';
+import { timeOf } from '../entry-payload.ts';
+import type { ArchiveWait, Bootstrapped } from '../protocol.ts';
+import type { Ownership } from './ownership.ts';
+import { type Continued, whyNotStarted } from './ownership-messages.ts';
+import { LISTEN_MS } from './restore.ts';
+import type { UploadedShard } from './uploader.ts';
 
 /**
  * How long a restarted store waits for the archive's first reply before it serves anyway. Counted from the end of

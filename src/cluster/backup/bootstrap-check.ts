@@ -3,26 +3,26 @@
  * resumes a shard that has lost its majority (rules B5 and B6).
  */
 
-import type { HoldfastError } from '../../base/errors.js';
-import { differingLimit } from '../../disk/bootstrap-limits.js';
-import { type VersionRange, versionError } from '../../disk/entry-version.js';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import type { LogHistory } from '../../disk/log-history.js';
-import type { ShardId } from '../../engine/router.js';
-import type { CheckedBackupOptions } from '../../options/backup.js';
-import type { WorkerSettings } from '../../options/open.js';
-import type { EntryId, MemberId, Milliseconds } from '../../raft/types.js';
-import type { ArchiveCalls, Plan } from '../archive/archive.js';
-import { compareEntryIds, newestEntryId, type ShardProgress, type Timeline } from '../archive/layout.js';
-import { archiveError } from '../archive/objects.js';
-import { type ArchiveState, hasClosed, hasRequired, writerOf } from '../archive/one-writer.js';
-import type { Clock } from '../clock.js';
-import type { ArchiveWait, Failure } from '../protocol.js';
-import type { RollCallArchive } from '../roll-call/roll-call.js';
-import type { Network } from '../transport.js';
-import type { Ownership } from './ownership.js';
-import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
-import { needsOperator, Task, type TaskDeps } from './task.js';
+import type { HoldfastError } from '../../base/errors.ts';
+import { differingLimit } from '../../disk/bootstrap-limits.ts';
+import { type VersionRange, versionError } from '../../disk/entry-version.ts';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import type { LogHistory } from '../../disk/log-history.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { CheckedBackupOptions } from '../../options/backup.ts';
+import type { WorkerSettings } from '../../options/open.ts';
+import type { EntryId, MemberId, Milliseconds } from '../../raft/types.ts';
+import type { ArchiveCalls, Plan } from '../archive/archive.ts';
+import { compareEntryIds, newestEntryId, type ShardProgress, type Timeline } from '../archive/layout.ts';
+import { archiveError } from '../archive/objects.ts';
+import { type ArchiveState, hasClosed, hasRequired, writerOf } from '../archive/one-writer.ts';
+import type { Clock } from '../clock.ts';
+import type { ArchiveWait, Failure } from '../protocol.ts';
+import type { RollCallArchive } from '../roll-call/roll-call.ts';
+import type { Network } from '../transport.ts';
+import type { Ownership } from './ownership.ts';
+import { type BackupPeers, SAME_ARCHIVE } from './peers.ts';
+import { needsOperator, Task, type TaskDeps } from './task.ts';
 
 /** How long a reply from the archive is cached. A pending bootstrap or election asks several times a second. */
 const FRESH_MS = 5_000;

@@ -5,10 +5,10 @@
  * they do not sort last, and the hourly restore check misses them.
  */
 
-import type { EntryId, Milliseconds } from '../../raft/types.js';
-import type { ArchiveCalls } from '../archive/archive.js';
-import { compareEntryIds, type LogObject, MANIFEST_INTERVALS, type Place } from '../archive/layout.js';
-import type { Clock } from '../clock.js';
+import type { EntryId, Milliseconds } from '../../raft/types.ts';
+import type { ArchiveCalls } from '../archive/archive.ts';
+import { compareEntryIds, type LogObject, MANIFEST_INTERVALS, type Place } from '../archive/layout.ts';
+import type { Clock } from '../clock.ts';
 
 /**
  * How long to keep searching for late uploads from the process that previously held the archive's write lease. The

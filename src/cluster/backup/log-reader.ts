@@ -1,9 +1,9 @@
 import { crc32 } from 'node:zlib';
-import { delay } from '../../base/wait.js';
-import type { NativeExcerpt } from '../../native/addon-log.js';
-import type { LogIndex } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { ReplicatedLog } from '../shard/replicated-log.js';
+import { delay } from '../../base/wait.ts';
+import type { NativeExcerpt } from '../../native/addon-log.ts';
+import type { LogIndex } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { ReplicatedLog } from '../shard/replicated-log.ts';
 
 /** How often to check whether the disk thread has finished a read. */
 const POLL_MS = 5;

@@ -1,10 +1,10 @@
-import type { Milliseconds, Term } from '../../raft/types.js';
-import type { Chain, Target } from '../archive/archive.js';
-import type { SnapshotFacts } from '../archive/layout.js';
-import type { Failure } from '../protocol.js';
-import type { LateObjects } from './late-objects.js';
-import type { SnapshotUpload } from './snapshot-upload.js';
-import type { Task } from './task.js';
+import type { Milliseconds, Term } from '../../raft/types.ts';
+import type { Chain, Target } from '../archive/archive.ts';
+import type { SnapshotFacts } from '../archive/layout.ts';
+import type { Failure } from '../protocol.ts';
+import type { LateObjects } from './late-objects.ts';
+import type { SnapshotUpload } from './snapshot-upload.ts';
+import type { Task } from './task.ts';
 
 /**
  * This process's state for uploading one shard's snapshots and log. The shard's archived objects are listed again in

@@ -1,8 +1,8 @@
 /** Tells an operator why a store does not write to its archive, and what to do (rules B1, B4 and B5). */
 
-import { archiveArguments, type CheckedBackupOptions } from '../../options/backup.js';
-import { type ArchiveState, type Foreign, grantIdOf, writerOf } from '../archive/one-writer.js';
-import { type BackupPeers, SAME_ARCHIVE } from './peers.js';
+import { archiveArguments, type CheckedBackupOptions } from '../../options/backup.ts';
+import { type ArchiveState, type Foreign, grantIdOf, writerOf } from '../archive/one-writer.ts';
+import { type BackupPeers, SAME_ARCHIVE } from './peers.ts';
 
 /** The ways in which an archive can have continued a store's history without that store. */
 export type Continued = Extract<Foreign, 'successor' | 'diverged' | 'copy'>;

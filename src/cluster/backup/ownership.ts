@@ -1,13 +1,13 @@
 /** Polls the archive's exclusive write lease, and acquires it when `judge` allows that (rule B4). */
 
-import { rethrowBug } from '../../base/bugs.js';
-import type { VersionRange } from '../../disk/entry-version.js';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import type { CheckedBackupOptions } from '../../options/backup.js';
-import { versionOf } from '../../raft/configuration.js';
-import type { Milliseconds, Term } from '../../raft/types.js';
-import type { ArchiveCalls, Target } from '../archive/archive.js';
-import { MANIFEST_INTERVALS, names, type Timeline, type Writer } from '../archive/layout.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import type { VersionRange } from '../../disk/entry-version.ts';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import type { CheckedBackupOptions } from '../../options/backup.ts';
+import { versionOf } from '../../raft/configuration.ts';
+import type { Milliseconds, Term } from '../../raft/types.ts';
+import type { ArchiveCalls, Target } from '../archive/archive.ts';
+import { MANIFEST_INTERVALS, names, type Timeline, type Writer } from '../archive/layout.ts';
 import {
   type ArchiveState,
   type Claimant,
@@ -16,14 +16,14 @@ import {
   SILENT_INTERVALS,
   type Verdict,
   writerOf,
-} from '../archive/one-writer.js';
-import type { Clock } from '../clock.js';
-import type { Failure } from '../protocol.js';
-import type { Network } from '../transport.js';
-import { whyNotBegun, whyNotShared, whyNotWriter } from './ownership-messages.js';
-import type { BackupPeers } from './peers.js';
-import { Task, type TaskDeps } from './task.js';
-import { WriterWatch } from './writer-watch.js';
+} from '../archive/one-writer.ts';
+import type { Clock } from '../clock.ts';
+import type { Failure } from '../protocol.ts';
+import type { Network } from '../transport.ts';
+import { whyNotBegun, whyNotShared, whyNotWriter } from './ownership-messages.ts';
+import type { BackupPeers } from './peers.ts';
+import { Task, type TaskDeps } from './task.ts';
+import { WriterWatch } from './writer-watch.ts';
 
 /** How often a process without the write lease polls the archive at first. Doubles up to `backup.intervalMs`. */
 const FIRST_PAUSE_MS = 500;

@@ -1,10 +1,10 @@
 /** Tracks the backup state that the other processes report. */
 
-import { votersOf } from '../../raft/configuration.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Target } from '../archive/archive.js';
-import type { BackupReport } from '../protocol.js';
-import type { Network } from '../transport.js';
+import { votersOf } from '../../raft/configuration.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { Target } from '../archive/archive.ts';
+import type { BackupReport } from '../protocol.ts';
+import type { Network } from '../transport.ts';
 
 type PeersNetwork = Pick<Network, 'connected' | 'members' | 'bootstrap'>;
 

@@ -1,19 +1,19 @@
 /** Rebuilds the state of one shard from the objects of an archive: a snapshot, and the entries after it. */
 
-import { rethrowBug } from '../../base/bugs.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { limits } from '../../base/limits.js';
-import { viewOf } from '../../disk/byte-cursor.js';
-import { native } from '../../native/addon.js';
-import type { EntryId, LogIndex, Term } from '../../raft/types.js';
-import type { Step } from '../archive/history.js';
-import { type LogObject, NO_ENTRY, OBJECT_BYTES, partsOf } from '../archive/layout.js';
-import { archiveDamage, withRemedy } from '../archive/objects.js';
-import type { Clock } from '../clock.js';
-import { timeOf } from '../entry-payload.js';
-import type { SnapshotIo } from '../shard/platform.js';
-import type { MachineState, StateMachine } from '../shard/state-machine.js';
-import { SnapshotStore } from '../snapshot/snapshot-store.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { limits } from '../../base/limits.ts';
+import { viewOf } from '../../disk/byte-cursor.ts';
+import { native } from '../../native/addon.ts';
+import type { EntryId, LogIndex, Term } from '../../raft/types.ts';
+import type { Step } from '../archive/history.ts';
+import { type LogObject, NO_ENTRY, OBJECT_BYTES, partsOf } from '../archive/layout.ts';
+import { archiveDamage, withRemedy } from '../archive/objects.ts';
+import type { Clock } from '../clock.ts';
+import { timeOf } from '../entry-payload.ts';
+import type { SnapshotIo } from '../shard/platform.ts';
+import type { MachineState, StateMachine } from '../shard/state-machine.ts';
+import { SnapshotStore } from '../snapshot/snapshot-store.ts';
 
 const ENTRY_HEADER_BYTES = 12;
 /** Prefetch limits: uncompressed bytes, and a number of objects because each small object costs a request. */

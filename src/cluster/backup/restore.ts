@@ -1,25 +1,25 @@
 /** Restores a new cluster's shards from the archive on its initial voters, before the shards open (rule B7). */
 
-import { logBug, rethrowBug } from '../../base/bugs.js';
-import { tagged, tagOf } from '../../base/error-tags.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { limits } from '../../base/limits.js';
-import { deferred, within } from '../../base/wait.js';
-import { type RestoredStart, type RestorePoint, restoredEntryId } from '../../disk/archive-origin.js';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import type { ShardId } from '../../engine/router.js';
-import { firstConfiguration, hasVote } from '../../raft/configuration.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { Work } from '../../status/progress.js';
-import type { ArchiveCalls } from '../archive/archive.js';
-import type { Step } from '../archive/history.js';
-import { archiveError, withRemedy } from '../archive/objects.js';
-import type { Clock } from '../clock.js';
-import type { ArchiveWait, WorkerEvent } from '../protocol.js';
-import type { StoredLog } from '../shard/log-storage.js';
-import type { MachineState, StateMachine } from '../shard/state-machine.js';
-import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
-import { bytesOf, Replay } from './replay.js';
+import { logBug, rethrowBug } from '../../base/bugs.ts';
+import { tagged, tagOf } from '../../base/error-tags.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { limits } from '../../base/limits.ts';
+import { deferred, within } from '../../base/wait.ts';
+import { type RestoredStart, type RestorePoint, restoredEntryId } from '../../disk/archive-origin.ts';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { firstConfiguration, hasVote } from '../../raft/configuration.ts';
+import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import type { Work } from '../../status/progress.ts';
+import type { ArchiveCalls } from '../archive/archive.ts';
+import type { Step } from '../archive/history.ts';
+import { archiveError, withRemedy } from '../archive/objects.ts';
+import type { Clock } from '../clock.ts';
+import type { ArchiveWait, WorkerEvent } from '../protocol.ts';
+import type { StoredLog } from '../shard/log-storage.ts';
+import type { MachineState, StateMachine } from '../shard/state-machine.ts';
+import type { SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.ts';
+import { bytesOf, Replay } from './replay.ts';
 
 /** The delay before a request to an unreachable archive is retried. */
 const RETRY_MS = 1_000;

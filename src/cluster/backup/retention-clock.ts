@@ -1,5 +1,5 @@
-import type { Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
+import type { Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
 
 /**
  * The clock against which retention measures the age of objects (rule B9). It follows the storage's timestamps on the

@@ -1,7 +1,7 @@
 /** Thresholds at which a shard's archived log is long enough to need a new snapshot (rule B2). */
-import type { Chain } from '../archive/archive.js';
-import { OBJECT_BYTES } from '../archive/layout.js';
-import { replayMsMax } from '../snapshot/replay-cost.js';
+import type { Chain } from '../archive/archive.ts';
+import { OBJECT_BYTES } from '../archive/layout.ts';
+import { replayMsMax } from '../snapshot/replay-cost.ts';
 
 /**
  * A snapshot is due when the log after the previous one is larger than both that snapshot and this size, or has at least this

@@ -1,17 +1,17 @@
 /** Streams a snapshot of a shard to the archive, without a file and without a second copy in memory (rule B2). */
 
-import { logBug, rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf } from '../../base/kinds.js';
-import { delay } from '../../base/wait.js';
-import { versionOf } from '../../raft/configuration.js';
-import type { EntryId, LogIndex, Milliseconds } from '../../raft/types.js';
-import type { SaveStream } from '../../rdb/streams.js';
-import { ABANDONED_MS } from '../archive/abandoned-parts.js';
-import { OBJECT_BYTES, type SnapshotFacts } from '../archive/layout.js';
-import { ApplyPause } from '../snapshot/apply-pause.js';
-import type { TakenSnapshot } from '../snapshot/shared-stream.js';
-import { describeApplied, type SnapshotsDeps } from '../snapshot/snapshot-deps.js';
+import { logBug, rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf } from '../../base/kinds.ts';
+import { delay } from '../../base/wait.ts';
+import { versionOf } from '../../raft/configuration.ts';
+import type { EntryId, LogIndex, Milliseconds } from '../../raft/types.ts';
+import type { SaveStream } from '../../rdb/streams.ts';
+import { ABANDONED_MS } from '../archive/abandoned-parts.ts';
+import { OBJECT_BYTES, type SnapshotFacts } from '../archive/layout.ts';
+import { ApplyPause } from '../snapshot/apply-pause.ts';
+import type { TakenSnapshot } from '../snapshot/shared-stream.ts';
+import { describeApplied, type SnapshotsDeps } from '../snapshot/snapshot-deps.ts';
 
 /** The maximum size of one read from the snapshot stream. */
 const READ_BYTES = 2 * 1024 * 1024;

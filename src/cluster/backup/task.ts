@@ -1,8 +1,8 @@
-import { isBug } from '../../base/bugs.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import type { Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { Failure } from '../protocol.js';
+import { isBug } from '../../base/bugs.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import type { Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { Failure } from '../protocol.ts';
 
 /** The maximum retry delay after a failure. It is short, because the backup lag grows in the meantime. */
 const RETRY_MS_MAX = 2_000;

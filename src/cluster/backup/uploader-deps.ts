@@ -1,7 +1,7 @@
-import type { CheckedBackupOptions } from '../../options/backup.js';
-import type { Milliseconds } from '../../raft/types.js';
-import type { ArchiveCalls, Sample } from '../archive/archive.js';
-import type { TaskDeps } from './task.js';
+import type { CheckedBackupOptions } from '../../options/backup.ts';
+import type { Milliseconds } from '../../raft/types.ts';
+import type { ArchiveCalls, Sample } from '../archive/archive.ts';
+import type { TaskDeps } from './task.ts';
 
 /** The kinds of upload that are expensive in memory or time, so that a process limits their concurrency. */
 export type Heavy = 'snapshot' | 'largeLog';

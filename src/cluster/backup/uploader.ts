@@ -1,11 +1,11 @@
 /** Sends the committed entries and the snapshots of one shard to the archive (rules B2 and B3). */
 
 import { isDeepStrictEqual } from 'node:util';
-import { backoffMs } from '../../base/backoff.js';
-import type { LogHistory, TermStart } from '../../disk/log-history.js';
-import { versionOf } from '../../raft/configuration.js';
-import type { EntryId, LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
-import type { Chain, Target } from '../archive/archive.js';
+import { backoffMs } from '../../base/backoff.ts';
+import type { LogHistory, TermStart } from '../../disk/log-history.ts';
+import { versionOf } from '../../raft/configuration.ts';
+import type { EntryId, LogIndex, MemberId, Milliseconds } from '../../raft/types.ts';
+import type { Chain, Target } from '../archive/archive.ts';
 import {
   compareEntryIds,
   type LogObject,
@@ -14,23 +14,23 @@ import {
   names,
   OBJECT_BYTES,
   type ShardProgress,
-} from '../archive/layout.js';
-import { unlessDamaged } from '../archive/objects.js';
-import { descends } from '../archive/one-writer.js';
-import type { LeaderReports } from '../leader-reports.js';
-import type { Failure, ShardBackup, ShardReport } from '../protocol.js';
-import type { ReplicatedLog } from '../shard/replicated-log.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import type { StateMachine } from '../shard/state-machine.js';
-import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
-import type { Snapshots } from '../snapshot/snapshots.js';
-import { LateObjects } from './late-objects.js';
-import { LogReader } from './log-reader.js';
-import type { OwnChain } from './own-chain.js';
-import { crossesManyStarts, isLogLong } from './snapshot-due.js';
-import { SnapshotUpload } from './snapshot-upload.js';
-import { Task } from './task.js';
-import type { Heavy, UploaderDeps } from './uploader-deps.js';
+} from '../archive/layout.ts';
+import { unlessDamaged } from '../archive/objects.ts';
+import { descends } from '../archive/one-writer.ts';
+import type { LeaderReports } from '../leader-reports.ts';
+import type { Failure, ShardBackup, ShardReport } from '../protocol.ts';
+import type { ReplicatedLog } from '../shard/replicated-log.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import type { StateMachine } from '../shard/state-machine.ts';
+import type { SnapshotsDeps } from '../snapshot/snapshot-deps.ts';
+import type { Snapshots } from '../snapshot/snapshots.ts';
+import { LateObjects } from './late-objects.ts';
+import { LogReader } from './log-reader.ts';
+import type { OwnChain } from './own-chain.ts';
+import { crossesManyStarts, isLogLong } from './snapshot-due.ts';
+import { SnapshotUpload } from './snapshot-upload.ts';
+import { Task } from './task.ts';
+import type { Heavy, UploaderDeps } from './uploader-deps.ts';
 
 /** After a failed or cancelled snapshot, the backoff starts at one interval and doubles up to this many intervals. */
 const BACKOFF_INTERVALS_MAX = 12;

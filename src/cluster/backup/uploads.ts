@@ -1,22 +1,22 @@
 /** The uploads of all shards of a process, the manifests of its cluster, and the retention. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { logBug } from '../../base/bugs.js';
-import type { LogHistory } from '../../disk/log-history.js';
-import type { ShardId } from '../../engine/router.js';
-import type { LogIndex, Milliseconds, Term } from '../../raft/types.js';
-import type { BackupStatus } from '../../status/status.js';
-import type { ManifestResult, NewManifest, Target } from '../archive/archive.js';
-import { MANIFEST_INTERVALS, NO_ENTRY, type ShardProgress, type Writer } from '../archive/layout.js';
-import { SILENT_INTERVALS } from '../archive/one-writer.js';
-import type { Clock } from '../clock.js';
-import type { ShardBackup } from '../protocol.js';
-import type { Ownership, OwnShards } from './ownership.js';
-import type { BackupPeers } from './peers.js';
-import { RetentionClock } from './retention-clock.js';
-import { needsOperator, Task } from './task.js';
-import { type Continues, type UploadedShard, Uploader } from './uploader.js';
-import type { Heavy, UploaderDeps } from './uploader-deps.js';
+import { logBug } from '../../base/bugs.ts';
+import type { LogHistory } from '../../disk/log-history.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { LogIndex, Milliseconds, Term } from '../../raft/types.ts';
+import type { BackupStatus } from '../../status/status.ts';
+import type { ManifestResult, NewManifest, Target } from '../archive/archive.ts';
+import { MANIFEST_INTERVALS, NO_ENTRY, type ShardProgress, type Writer } from '../archive/layout.ts';
+import { SILENT_INTERVALS } from '../archive/one-writer.ts';
+import type { Clock } from '../clock.ts';
+import type { ShardBackup } from '../protocol.ts';
+import type { Ownership, OwnShards } from './ownership.ts';
+import type { BackupPeers } from './peers.ts';
+import { RetentionClock } from './retention-clock.ts';
+import { needsOperator, Task } from './task.ts';
+import { type Continues, type UploadedShard, Uploader } from './uploader.ts';
+import type { Heavy, UploaderDeps } from './uploader-deps.ts';
 
 /** The total log size that all shards retain for upload. After a longer outage, the next upload is a snapshot. */
 const KEPT_BYTES_MAX = 256 * 1024 * 1024;

@@ -1,7 +1,7 @@
-import type { Milliseconds } from '../../raft/types.js';
-import { MANIFEST_INTERVALS } from '../archive/layout.js';
-import { type ArchiveState, hasClosed, writerOf } from '../archive/one-writer.js';
-import type { Clock } from '../clock.js';
+import type { Milliseconds } from '../../raft/types.ts';
+import { MANIFEST_INTERVALS } from '../archive/layout.ts';
+import { type ArchiveState, hasClosed, writerOf } from '../archive/one-writer.ts';
+import type { Clock } from '../clock.ts';
 
 /**
  * Measures how long ago the archive's write lease was last renewed, which its holder does by storing a manifest (rule

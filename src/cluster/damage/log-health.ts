@@ -1,11 +1,11 @@
-import { rethrowBug } from '../../base/bugs.js';
-import { native } from '../../native/addon.js';
-import { Field } from '../../raft/native-log.js';
-import type { LogIndex } from '../../raft/types.js';
-import type { Work } from '../../status/progress.js';
-import type { Failure } from '../protocol.js';
-import type { LogStorage } from '../shard/log-storage.js';
-import type { ReplicatedLog } from '../shard/replicated-log.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { native } from '../../native/addon.ts';
+import { Field } from '../../raft/native-log.ts';
+import type { LogIndex } from '../../raft/types.ts';
+import type { Work } from '../../status/progress.ts';
+import type { Failure } from '../protocol.ts';
+import type { LogStorage } from '../shard/log-storage.ts';
+import type { ReplicatedLog } from '../shard/replicated-log.ts';
 
 /** Dependencies of a {@link LogHealth}. */
 export interface LogHealthDeps {

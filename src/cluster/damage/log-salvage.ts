@@ -5,17 +5,17 @@
 
 import { closeSync, fdatasyncSync, linkSync, openSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { onLogFiles } from '../../disk/disk-errors.js';
-import { fileError, isPresent, makeDirectory, syncDirectory, writeAll } from '../../disk/durable-file.js';
-import { contentOf, type LogLocation } from '../../disk/log-content.js';
-import { SnapshotFiles } from '../../disk/snapshot-files.js';
-import type { StoredEntries } from '../../disk/stored-entries.js';
-import { native } from '../../native/addon.js';
-import type { LogPosition } from '../../native/addon-disk.js';
-import { openPrivateSync } from '../../platform/private-files.js';
-import type { EntryId, HardState } from '../../raft/types.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { onLogFiles } from '../../disk/disk-errors.ts';
+import { fileError, isPresent, makeDirectory, syncDirectory, writeAll } from '../../disk/durable-file.ts';
+import { contentOf, type LogLocation } from '../../disk/log-content.ts';
+import { SnapshotFiles } from '../../disk/snapshot-files.ts';
+import type { StoredEntries } from '../../disk/stored-entries.ts';
+import { native } from '../../native/addon.ts';
+import type { LogPosition } from '../../native/addon-disk.ts';
+import { openPrivateSync } from '../../platform/private-files.ts';
+import type { EntryId, HardState } from '../../raft/types.ts';
 
 /** The part of a log that can be kept. */
 export interface Salvaged {

@@ -5,8 +5,8 @@
  * 2. `Membership` waits until the cluster works without this member.
  * 3. `Identity.replace` moves the old files aside, and the peer copies the data like a new member.
  */
-import { codeOf } from '../../base/kinds.js';
-import type { CheckedOptions } from '../../options/open.js';
+import { codeOf } from '../../base/kinds.ts';
+import type { CheckedOptions } from '../../options/open.ts';
 
 /** Error codes which mean that a peer may have lost acknowledged data. */
 export const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);

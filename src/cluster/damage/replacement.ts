@@ -2,11 +2,11 @@
  * A running shard replaces a damaged file by a new snapshot: see `LogHealth` and `SnapshotHealth`. This module makes `close()`
  * wait for that, because memory may hold the only good copy (rules S9, S10).
  */
-import { delay } from '../../base/wait.js';
-import { ProgressWatch, type Work } from '../../status/progress.js';
-import type { Clock } from '../clock.js';
-import type { LogHealth } from './log-health.js';
-import type { SnapshotHealth } from './snapshot-health.js';
+import { delay } from '../../base/wait.ts';
+import { ProgressWatch, type Work } from '../../status/progress.ts';
+import type { Clock } from '../clock.ts';
+import type { LogHealth } from './log-health.ts';
+import type { SnapshotHealth } from './snapshot-health.ts';
 
 /** How often `close()` checks on the replacement. */
 const POLL_MS = 20;

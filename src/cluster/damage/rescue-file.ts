@@ -5,15 +5,15 @@
 
 import { closeSync, fstatSync, readSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { attempt } from '../../base/bugs.js';
-import { digestOf } from '../../base/digest.js';
-import { parseJson } from '../../base/json-shape.js';
-import { fileError, isPresent, newerFormat } from '../../disk/durable-file.js';
-import { RESCUE_FILE, type StoredIdentity } from '../../disk/identity.js';
-import { fsyncDirectory, removeLeftover, rename } from '../../platform/files.js';
-import { ofFile, writeAll } from '../../platform/new-file.js';
-import { openPrivate, openPrivateSync } from '../../platform/private-files.js';
-import type { EntryId } from '../../raft/types.js';
+import { attempt } from '../../base/bugs.ts';
+import { digestOf } from '../../base/digest.ts';
+import { parseJson } from '../../base/json-shape.ts';
+import { fileError, isPresent, newerFormat } from '../../disk/durable-file.ts';
+import { RESCUE_FILE, type StoredIdentity } from '../../disk/identity.ts';
+import { fsyncDirectory, removeLeftover, rename } from '../../platform/files.ts';
+import { ofFile, writeAll } from '../../platform/new-file.ts';
+import { openPrivate, openPrivateSync } from '../../platform/private-files.ts';
+import type { EntryId } from '../../raft/types.ts';
 
 const FORMAT = 1;
 /** The size of each read. The last line always fits into one. */

@@ -1,23 +1,23 @@
 /** Writes the memory of a faulted store into its rescue file (rule S11). Runs on the shard worker, while `rescue.ts` waits. */
 
-import { attempt, logBug } from '../../base/bugs.js';
-import { storeClosed } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { delay } from '../../base/wait.js';
-import { movedError } from '../../disk/durable-file.js';
-import { readBootstrap } from '../../disk/identity.js';
-import { endOf, includes, type LogHistory } from '../../disk/log-history.js';
-import type { ShardId } from '../../engine/router.js';
-import { native } from '../../native/addon.js';
-import type { Configuration } from '../../raft/configuration.js';
-import { invariant } from '../../raft/invariant.js';
-import { Field } from '../../raft/native-log.js';
-import type { EntryId } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { RescueProgress, WorkerSetup } from '../protocol.js';
-import type { Platform } from '../shard/platform.js';
-import type { ReplicatedLog } from '../shard/replicated-log.js';
-import type { MachineState } from '../shard/state-machine.js';
+import { attempt, logBug } from '../../base/bugs.ts';
+import { storeClosed } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { delay } from '../../base/wait.ts';
+import { movedError } from '../../disk/durable-file.ts';
+import { readBootstrap } from '../../disk/identity.ts';
+import { endOf, includes, type LogHistory } from '../../disk/log-history.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { native } from '../../native/addon.ts';
+import type { Configuration } from '../../raft/configuration.ts';
+import { invariant } from '../../raft/invariant.ts';
+import { Field } from '../../raft/native-log.ts';
+import type { EntryId } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { RescueProgress, WorkerSetup } from '../protocol.ts';
+import type { Platform } from '../shard/platform.ts';
+import type { ReplicatedLog } from '../shard/replicated-log.ts';
+import type { MachineState } from '../shard/state-machine.ts';
 import {
   CHUNK_BYTES,
   type RescuedShard,
@@ -26,8 +26,8 @@ import {
   readRescued,
   type ShardSnapshot,
   writeRescue,
-} from './rescue-file.js';
-import { rescuedHistory } from './snapshot-history.js';
+} from './rescue-file.ts';
+import { rescuedHistory } from './snapshot-history.ts';
 
 const POLL_MS = 5;
 

@@ -1,10 +1,10 @@
 /** Delays the fault of a store without peers until its memory is saved, because the fault ends the process (rule S11). */
-import { logBug } from '../../base/bugs.js';
-import { messageOf } from '../../base/kinds.js';
-import { delay, within } from '../../base/wait.js';
-import { rescueAdvice } from '../../disk/identity.js';
-import type { Clock } from '../clock.js';
-import type { Fault, RescueProgress } from '../protocol.js';
+import { logBug } from '../../base/bugs.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { delay, within } from '../../base/wait.ts';
+import { rescueAdvice } from '../../disk/identity.ts';
+import type { Clock } from '../clock.ts';
+import type { Fault, RescueProgress } from '../protocol.ts';
 
 /** How often to check on the rescue. */
 const POLL_MS = 20;

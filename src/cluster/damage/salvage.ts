@@ -1,24 +1,24 @@
 /** For `holdfast recover`: keeps as much of a shard as its snapshots, its log and the rescue file allow (section 2.17). */
 import { dirname, join } from 'node:path';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf } from '../../base/kinds.js';
-import { beyondRepair, isPresent, unlessCorrupt } from '../../disk/durable-file.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf } from '../../base/kinds.ts';
+import { beyondRepair, isPresent, unlessCorrupt } from '../../disk/durable-file.ts';
 import {
   type BootstrapRecord,
   checkLogEnd,
   hasRescue,
   RESCUE_FILE,
   shardDirectory,
-} from '../../disk/identity.js';
-import { LogFile, readWatermark } from '../../disk/log-file.js';
-import { endOf, includes, type LogHistory, withLogTerms } from '../../disk/log-history.js';
-import { SnapshotFiles, snapshotPath } from '../../disk/snapshot-files.js';
-import type { LogPosition } from '../../native/addon-disk.js';
-import { readBootId } from '../../platform/system.js';
-import { checkRdb } from '../../rdb/check.js';
-import { readSalvage, type Salvaged } from './log-salvage.js';
-import { publishChunks, type RescuedShard, readRescued } from './rescue-file.js';
-import { rescuedHistory, snapshotHistory } from './snapshot-history.js';
+} from '../../disk/identity.ts';
+import { LogFile, readWatermark } from '../../disk/log-file.ts';
+import { endOf, includes, type LogHistory, withLogTerms } from '../../disk/log-history.ts';
+import { SnapshotFiles, snapshotPath } from '../../disk/snapshot-files.ts';
+import type { LogPosition } from '../../native/addon-disk.ts';
+import { readBootId } from '../../platform/system.ts';
+import { checkRdb } from '../../rdb/check.ts';
+import { readSalvage, type Salvaged } from './log-salvage.ts';
+import { publishChunks, type RescuedShard, readRescued } from './rescue-file.ts';
+import { rescuedHistory, snapshotHistory } from './snapshot-history.ts';
 
 /** The content of a log, or what is left of it. */
 export interface ReadLog extends Pick<Salvaged, 'base' | 'entries'> {

@@ -1,15 +1,15 @@
-import { backoffMs } from '../../base/backoff.js';
-import { rethrowBug } from '../../base/bugs.js';
-import { messageOf } from '../../base/kinds.js';
-import type { SnapshotFiles } from '../../disk/snapshot-files.js';
-import type { ShardId } from '../../engine/router.js';
-import type { EntryId } from '../../raft/types.js';
-import type { Work } from '../../status/progress.js';
-import type { Clock } from '../clock.js';
-import { failureOf } from '../failure.js';
-import type { Failure, Fault } from '../protocol.js';
-import type { LogStorage } from '../shard/log-storage.js';
-import type { SnapshotIo } from '../shard/platform.js';
+import { backoffMs } from '../../base/backoff.ts';
+import { rethrowBug } from '../../base/bugs.ts';
+import { messageOf } from '../../base/kinds.ts';
+import type { SnapshotFiles } from '../../disk/snapshot-files.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { EntryId } from '../../raft/types.ts';
+import type { Work } from '../../status/progress.ts';
+import type { Clock } from '../clock.ts';
+import { failureOf } from '../failure.ts';
+import type { Failure, Fault } from '../protocol.ts';
+import type { LogStorage } from '../shard/log-storage.ts';
+import type { SnapshotIo } from '../shard/platform.ts';
 
 /** The pauses between verifications. A receiver that can load nothing blames the file after every transfer. */
 const VERIFY_PAUSES = { minMs: 10_000, maxMs: 600_000 } as const;

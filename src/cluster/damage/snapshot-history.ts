@@ -1,12 +1,12 @@
 /** Reads the history of a snapshot without loading its keys (rule P6). */
 import { Readable } from 'node:stream';
-import { codeOf } from '../../base/kinds.js';
-import type { LogHistory } from '../../disk/log-history.js';
-import type { EntryId } from '../../raft/types.js';
-import { readAuxFields } from '../../rdb/aux-fields.js';
-import type { RdbSource } from '../../rdb/source.js';
-import { parseField, TERM_STARTS, TERMS_FIELD } from '../snapshot-fields.js';
-import { type RescuedShard, readRescued } from './rescue-file.js';
+import { codeOf } from '../../base/kinds.ts';
+import type { LogHistory } from '../../disk/log-history.ts';
+import type { EntryId } from '../../raft/types.ts';
+import { readAuxFields } from '../../rdb/aux-fields.ts';
+import type { RdbSource } from '../../rdb/source.ts';
+import { parseField, TERM_STARTS, TERMS_FIELD } from '../snapshot-fields.ts';
+import { type RescuedShard, readRescued } from './rescue-file.ts';
 
 /** Returns the history of the snapshot at `last`, or undefined if its fields are damaged. */
 export async function snapshotHistory(source: RdbSource, last: EntryId): Promise<LogHistory | undefined> {

@@ -1,8 +1,8 @@
 /** The interface and validation shared by all sources of peer addresses. */
-import { HoldfastError } from '../../base/errors.js';
-import { isMisuse } from '../../base/kinds.js';
-import { type Address, formatAddress, isDialable, parseAddress } from '../../net/address.js';
-import { linkPeersMax } from '../../net/limits.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { isMisuse } from '../../base/kinds.ts';
+import { type Address, formatAddress, isDialable, parseAddress } from '../../net/address.ts';
+import { linkPeersMax } from '../../net/limits.ts';
 
 /** Each process that can connect may be listed with an IPv4 and an IPv6 address. */
 export const ADDRESSES_MAX = 2 * linkPeersMax;

@@ -4,28 +4,28 @@
  * does to named peers.
  */
 import { isIPv6 } from 'node:net';
-import { isBug } from '../../base/bugs.js';
-import type { HoldfastError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { limits } from '../../base/limits.js';
-import { parseAddress } from '../../net/address.js';
-import { refuseForwarding } from '../../net/forwarding.js';
-import type { Hello } from '../../net/handshake.js';
-import { hostLookup } from '../../net/host-lookup.js';
-import type { LinkTarget } from '../../net/link-targets.js';
-import { probePeer } from '../../net/status-client.js';
-import type { PeerCredentials } from '../../net/tls.js';
-import { memberIdOf } from '../../raft/configuration.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import { type Clock, processClock, repeat } from '../clock.js';
-import { type AddressReader, checkAddresses, EmptyListError } from './addresses.js';
+import { isBug } from '../../base/bugs.ts';
+import type { HoldfastError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { limits } from '../../base/limits.ts';
+import { parseAddress } from '../../net/address.ts';
+import { refuseForwarding } from '../../net/forwarding.ts';
+import type { Hello } from '../../net/handshake.ts';
+import { hostLookup } from '../../net/host-lookup.ts';
+import type { LinkTarget } from '../../net/link-targets.ts';
+import { probePeer } from '../../net/status-client.ts';
+import type { PeerCredentials } from '../../net/tls.ts';
+import { memberIdOf } from '../../raft/configuration.ts';
+import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import { type Clock, processClock, repeat } from '../clock.ts';
+import { type AddressReader, checkAddresses, EmptyListError } from './addresses.ts';
 import {
   type Connected,
   type FoundProcess,
   isProbeBug,
   type ListAnswer,
   type PeerList,
-} from './peer-list.js';
+} from './peer-list.ts';
 
 /** What a {@link DiscoveredList} needs from its process. */
 export interface DiscoveryDeps {

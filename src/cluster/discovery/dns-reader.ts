@@ -9,12 +9,12 @@
 import { Resolver } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { formatAddress } from '../../net/address.js';
-import type { PeerSource } from '../../options/discovery.js';
-import { NAME_FILES } from '../../platform/system.js';
-import { ADDRESSES_MAX, type AddressReader, EmptyListError } from './addresses.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { formatAddress } from '../../net/address.ts';
+import type { PeerSource } from '../../options/discovery.ts';
+import { NAME_FILES } from '../../platform/system.ts';
+import { ADDRESSES_MAX, type AddressReader, EmptyListError } from './addresses.ts';
 
 /** Where names are looked up. */
 export interface NameService {

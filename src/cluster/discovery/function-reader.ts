@@ -4,12 +4,12 @@
  */
 
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { HoldfastError, withoutCredentials } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { untilAborted } from '../../base/wait.js';
-import { ThreadLink } from '../../native/thread-link.js';
-import type { ListPeers } from '../../options/discovery.js';
-import { type AddressReader, checkAddresses, EmptyListError } from './addresses.js';
+import { HoldfastError, withoutCredentials } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { untilAborted } from '../../base/wait.ts';
+import { ThreadLink } from '../../native/thread-link.ts';
+import type { ListPeers } from '../../options/discovery.ts';
+import { type AddressReader, checkAddresses, EmptyListError } from './addresses.ts';
 
 type Reply = { readonly addresses: readonly string[] } | { readonly problem: string };
 

@@ -1,12 +1,12 @@
-import { hostLookup } from '../../net/host-lookup.js';
-import type { PeerSource } from '../../options/discovery.js';
-import { processClock } from '../clock.js';
-import type { WorkerSetup } from '../protocol.js';
-import { type AddressReader, checkAddresses } from './addresses.js';
-import { DiscoveredList, type DiscoveryDeps, probeAddress } from './discovered-list.js';
-import { dnsReader } from './dns-reader.js';
-import { functionReader } from './function-reader.js';
-import { FixedList, type PeerList } from './peer-list.js';
+import { hostLookup } from '../../net/host-lookup.ts';
+import type { PeerSource } from '../../options/discovery.ts';
+import { processClock } from '../clock.ts';
+import type { WorkerSetup } from '../protocol.ts';
+import { type AddressReader, checkAddresses } from './addresses.ts';
+import { DiscoveredList, type DiscoveryDeps, probeAddress } from './discovered-list.ts';
+import { dnsReader } from './dns-reader.ts';
+import { functionReader } from './function-reader.ts';
+import { FixedList, type PeerList } from './peer-list.ts';
 
 /** Creates the list that the option `peers` describes, on the shard worker. Call `start` when the `Link` listens. */
 export function peerListOf(

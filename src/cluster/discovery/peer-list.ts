@@ -5,13 +5,13 @@
  * complete, only listed processes become voters.
  */
 
-import { isBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import type { Hello } from '../../net/handshake.js';
-import type { LinkPeer, LinkTarget } from '../../net/link-targets.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
+import { isBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import type { Hello } from '../../net/handshake.ts';
+import type { LinkPeer, LinkTarget } from '../../net/link-targets.ts';
+import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
 
 /** The result of one lookup of the peer list. */
 export interface ListAnswer {

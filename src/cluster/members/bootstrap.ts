@@ -1,5 +1,5 @@
 /** Creates and validates the `BootstrapRecord`: the cluster id, initial members and settings fixed at bootstrap. */
-import { HoldfastError } from '../../base/errors.js';
+import { HoldfastError } from '../../base/errors.ts';
 import {
   boolean,
   count,
@@ -9,15 +9,15 @@ import {
   optional,
   recordOf,
   string,
-} from '../../base/json-shape.js';
-import { type ArchiveOrigin, RESTORED_START } from '../../disk/archive-origin.js';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import type { ShardId } from '../../engine/router.js';
-import { decodeJson } from '../../net/codec/json-body.js';
-import { FIRST_SHARD_RECOVERY, MEMBER } from '../../net/configuration-shapes.js';
-import { firstConfiguration, type Member, votersOf } from '../../raft/configuration.js';
-import type { MemberId, Timers } from '../../raft/types.js';
-import { processClock } from '../clock.js';
+} from '../../base/json-shape.ts';
+import { type ArchiveOrigin, RESTORED_START } from '../../disk/archive-origin.ts';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { decodeJson } from '../../net/codec/json-body.ts';
+import { FIRST_SHARD_RECOVERY, MEMBER } from '../../net/configuration-shapes.ts';
+import { firstConfiguration, type Member, votersOf } from '../../raft/configuration.ts';
+import type { MemberId, Timers } from '../../raft/types.ts';
+import { processClock } from '../clock.ts';
 
 /** Caps the ancestor cluster ids in a `BootstrapRecord`, because they are sent in the size-limited handshake. */
 const ANCESTORS_MAX = 8;

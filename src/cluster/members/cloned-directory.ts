@@ -2,9 +2,9 @@
  * Decides which of two processes keeps running if both were started from copies of one data directory (rule I6). The
  * copies have the same incarnation, and so the same Raft id. If both ran, each would serve its own version of the data.
  */
-import { HoldfastError } from '../../base/errors.js';
-import type { Hello, Served } from '../../net/handshake.js';
-import type { Refusal } from '../../net/link.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { Hello, Served } from '../../net/handshake.ts';
+import type { Refusal } from '../../net/link.ts';
 
 /**
  * If two copies' total times in service differ by less than this, they tie, because handshake latency could explain the

@@ -1,6 +1,6 @@
 /** Chooses voters so that the loss of one zone or one host costs as few votes as possible (rule C8). */
-import { splitAddress } from '../../net/address.js';
-import type { Member } from '../../raft/configuration.js';
+import { splitAddress } from '../../net/address.ts';
+import type { Member } from '../../raft/configuration.ts';
 
 /** Scores a set of members by its number of distinct zones, with the number of distinct hosts as the tie-breaker. */
 export function diversityOf(members: readonly Member[]): number {

@@ -3,13 +3,13 @@
  * exit (rules C12 to C14, C17 and C19). Both waits run on the shard worker.
  */
 
-import { delay, within } from '../../base/wait.js';
-import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js';
-import type { Departure } from '../../raft/configuration.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { PeerInfo, ShardVoteState, UnsafeClose, VoteState } from '../protocol.js';
-import { describeSplit, type Mesh } from './mesh.js';
+import { delay, within } from '../../base/wait.ts';
+import type { LeaveRequest, MemberReply } from '../../engine/member-requests.ts';
+import type { Departure } from '../../raft/configuration.ts';
+import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { PeerInfo, ShardVoteState, UnsafeClose, VoteState } from '../protocol.ts';
+import { describeSplit, type Mesh } from './mesh.ts';
 
 const ASK_EVERY_MS = 10;
 const NO_REPLY: MemberReply = { done: false, reason: 'the leader has not replied' };

@@ -5,12 +5,12 @@
  * an address that only the running members know.
  */
 
-import { isSecretMismatch } from '../../base/error-tags.js';
-import type { LinkTarget } from '../../net/link-targets.js';
-import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
-import type { MemberId } from '../../raft/types.js';
-import type { PeerList } from '../discovery/peer-list.js';
-import type { PeerInfo } from '../protocol.js';
+import { isSecretMismatch } from '../../base/error-tags.ts';
+import type { LinkTarget } from '../../net/link-targets.ts';
+import { type Configuration, type Member, revisionOf } from '../../raft/configuration.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { PeerList } from '../discovery/peer-list.ts';
+import type { PeerInfo } from '../protocol.ts';
 
 /** A running process. `isEmpty` means that it has not joined a cluster yet. */
 export type KnownProcess = Member &

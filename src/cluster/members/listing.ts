@@ -7,9 +7,9 @@
  * complete, only listed processes become voters.
  */
 
-import type { Milliseconds } from '../../raft/types.js';
-import type { PeerList } from '../discovery/peer-list.js';
-import type { Listing, Network, Unlisted } from '../transport.js';
+import type { Milliseconds } from '../../raft/types.ts';
+import type { PeerList } from '../discovery/peer-list.ts';
+import type { Listing, Network, Unlisted } from '../transport.ts';
 
 /** Extra time, on top of `listLagMs`, for a process to find itself by probing the listed addresses. */
 const OWN_ADDRESS_MS = 5_000;

@@ -3,12 +3,12 @@
  * operator finds the index to pass to `holdfast recover --before`.
  */
 
-import { HoldfastError } from '../../base/errors.js';
-import { readBootstrap, shardDirectory } from '../../disk/identity.js';
-import { LogFile } from '../../disk/log-file.js';
-import type { Entry } from '../../raft/types.js';
-import { decodeArguments, decodeCommands } from '../../resp/codec/request-parser.js';
-import { requestsOf, timeOf } from '../entry-payload.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { readBootstrap, shardDirectory } from '../../disk/identity.ts';
+import { LogFile } from '../../disk/log-file.ts';
+import type { Entry } from '../../raft/types.ts';
+import { decodeArguments, decodeCommands } from '../../resp/codec/request-parser.ts';
+import { requestsOf, timeOf } from '../entry-payload.ts';
 
 /** Limits on the example commands shown per entry: how many, and how many characters of each. */
 const EXAMPLES_MAX = 3;

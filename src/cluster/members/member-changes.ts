@@ -6,10 +6,10 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { HoldfastError } from '../../base/errors.js';
-import type { LeaveRequest, MemberChange, MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import type { ShardId } from '../../engine/router.js';
-import type { LinkPeer } from '../../net/link.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { LeaveRequest, MemberChange, MemberReply, MemberRequest } from '../../engine/member-requests.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { LinkPeer } from '../../net/link.ts';
 import {
   type Configuration,
   type Departure,
@@ -20,17 +20,17 @@ import {
   votersOf,
   withOnlyVoter,
   withoutVote,
-} from '../../raft/configuration.js';
-import { majority } from '../../raft/quorum.js';
-import type { Debug, MemberId, Milliseconds } from '../../raft/types.js';
-import { diskStallOf } from '../../status/disk-stall.js';
-import type { Clock } from '../clock.js';
-import { isCurrent, readiestOf } from '../followers.js';
-import type { DriverStatus, VoteState } from '../protocol.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import type { Network } from '../transport.js';
-import { remedyOf } from './remedy.js';
-import { type RunningProcess, Succession } from './succession.js';
+} from '../../raft/configuration.ts';
+import { majority } from '../../raft/quorum.ts';
+import type { Debug, MemberId, Milliseconds } from '../../raft/types.ts';
+import { diskStallOf } from '../../status/disk-stall.ts';
+import type { Clock } from '../clock.ts';
+import { isCurrent, readiestOf } from '../followers.ts';
+import type { DriverStatus, VoteState } from '../protocol.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import type { Network } from '../transport.ts';
+import { remedyOf } from './remedy.ts';
+import { type RunningProcess, Succession } from './succession.ts';
 
 const DONE: MemberReply = { done: true };
 /** C8: election timeouts after which a disconnected voter is presumed dead, if `#passesToSpares` applies. */

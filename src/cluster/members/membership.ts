@@ -9,27 +9,27 @@
  * A process that may have lost data never bootstraps, and keeps its files until it receives the record (rule C10).
  */
 
-import { HoldfastError } from '../../base/errors.js';
-import { shortageOf } from '../../base/shortage.js';
-import { differingLimit } from '../../disk/bootstrap-limits.js';
-import { versionError } from '../../disk/entry-version.js';
-import { type BootstrapRecord, copiesText, type Identity } from '../../disk/identity.js';
-import { type ClusterFacts, type Hello, type Served, zeroId } from '../../net/handshake.js';
-import type { Refusal } from '../../net/link.js';
-import { isNew, type Member, memberIdOf, memberOf } from '../../raft/configuration.js';
-import { majority } from '../../raft/quorum.js';
-import type { Debug, MemberId } from '../../raft/types.js';
-import type { ConnectedPeer, Network } from '../transport.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { shortageOf } from '../../base/shortage.ts';
+import { differingLimit } from '../../disk/bootstrap-limits.ts';
+import { versionError } from '../../disk/entry-version.ts';
+import { type BootstrapRecord, copiesText, type Identity } from '../../disk/identity.ts';
+import { type ClusterFacts, type Hello, type Served, zeroId } from '../../net/handshake.ts';
+import type { Refusal } from '../../net/link.ts';
+import { isNew, type Member, memberIdOf, memberOf } from '../../raft/configuration.ts';
+import { majority } from '../../raft/quorum.ts';
+import type { Debug, MemberId } from '../../raft/types.ts';
+import type { ConnectedPeer, Network } from '../transport.ts';
 import {
   awaitsMajority,
   clonedDirectoryError,
   cloneRefusal,
   followedCloneError,
   prevails,
-} from './cloned-directory.js';
-import { filledUp } from './diversity.js';
-import type { Relation } from './own-cluster.js';
-import { hasListed, leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
+} from './cloned-directory.ts';
+import { filledUp } from './diversity.ts';
+import type { Relation } from './own-cluster.ts';
+import { hasListed, leftBehindError, memberDigest, reasonToYield } from './rival-clusters.ts';
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
 const SAME_STORAGE =

@@ -7,14 +7,14 @@
  */
 
 import { isIP } from 'node:net';
-import { formatAddress, splitAddress } from '../../net/address.js';
-import type { LinkTarget } from '../../net/link-targets.js';
-import type { Member } from '../../raft/configuration.js';
-import { type Electorate, hasQuorum } from '../../raft/quorum.js';
-import type { MemberId } from '../../raft/types.js';
-import { namesOf } from '../../status/peers.js';
-import type { PeerInfo } from '../protocol.js';
-import type { ConnectedPeer, ReportedLink } from '../transport.js';
+import { formatAddress, splitAddress } from '../../net/address.ts';
+import type { LinkTarget } from '../../net/link-targets.ts';
+import type { Member } from '../../raft/configuration.ts';
+import { type Electorate, hasQuorum } from '../../raft/quorum.ts';
+import type { MemberId } from '../../raft/types.ts';
+import { namesOf } from '../../status/peers.ts';
+import type { PeerInfo } from '../protocol.ts';
+import type { ConnectedPeer, ReportedLink } from '../transport.ts';
 
 /** Dependencies of a {@link Mesh}. */
 export interface MeshDeps {

@@ -5,11 +5,11 @@
  * reuse addresses: our peer list can still contain an address that now belongs to another application, and that
  * application's list can still contain ours.
  */
-import type { LinkTarget } from '../../net/link-targets.js';
-import type { Member } from '../../raft/configuration.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { PeerList } from '../discovery/peer-list.js';
-import type { ConnectedPeer } from '../transport.js';
+import type { LinkTarget } from '../../net/link-targets.ts';
+import type { Member } from '../../raft/configuration.ts';
+import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import type { PeerList } from '../discovery/peer-list.ts';
+import type { ConnectedPeer } from '../transport.ts';
 
 /**
  * - `own`: the process may join the cluster.

@@ -1,9 +1,9 @@
 /** Builds the advice in `NO_QUORUM` errors: how to bring the cluster back. */
-import { activeProcessOf } from '../../disk/directory-lock.js';
-import { type Configuration, quorumOf } from '../../raft/configuration.js';
-import type { MemberId } from '../../raft/types.js';
-import { withDeadNodeAdvice } from '../../status/kubernetes.js';
-import type { Network } from '../transport.js';
+import { activeProcessOf } from '../../disk/directory-lock.ts';
+import { type Configuration, quorumOf } from '../../raft/configuration.ts';
+import type { MemberId } from '../../raft/types.ts';
+import { withDeadNodeAdvice } from '../../status/kubernetes.ts';
+import type { Network } from '../transport.ts';
 
 /**
  * Returns what the operator should do, or undefined if a majority of the voters is connected.

@@ -4,10 +4,10 @@
  * process of the superseded cluster must also stop.
  */
 
-import { digestOf } from '../../base/digest.js';
-import { HoldfastError } from '../../base/errors.js';
-import type { ClusterFacts, Hello } from '../../net/handshake.js';
-import type { LinkPeer } from '../../net/link.js';
+import { digestOf } from '../../base/digest.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import type { ClusterFacts, Hello } from '../../net/handshake.ts';
+import type { LinkPeer } from '../../net/link.ts';
 
 /** Returns the short hash of name and address that identifies a member in a handshake. */
 export function memberDigest({ name, address }: LinkPeer): string {

@@ -5,12 +5,12 @@
 import { closeSync, readFileSync, write } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { rethrowBug } from '../../base/bugs.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
-import type { Served } from '../../net/handshake.js';
-import { OPEN_OR_CREATE } from '../../platform/files.js';
-import { openPrivateSync } from '../../platform/private-files.js';
-import { processClock } from '../clock.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { clearTimeout, setTimeout } from '../../base/timers.ts';
+import type { Served } from '../../net/handshake.ts';
+import { OPEN_OR_CREATE } from '../../platform/files.ts';
+import { openPrivateSync } from '../../platform/private-files.ts';
+import { processClock } from '../clock.ts';
 
 const SERVED_FILE = 'served';
 /**

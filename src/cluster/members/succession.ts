@@ -16,12 +16,12 @@ import {
   memberOf,
   votersOf,
   withoutVote,
-} from '../../raft/configuration.js';
-import { majority } from '../../raft/quorum.js';
-import type { MemberId } from '../../raft/types.js';
-import type { ConnectedPeer, Unlisted } from '../transport.js';
-import { diversityOf, filledUp, mostDiverse } from './diversity.js';
-import { whyUnlisted } from './listing.js';
+} from '../../raft/configuration.ts';
+import { majority } from '../../raft/quorum.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { ConnectedPeer, Unlisted } from '../transport.ts';
+import { diversityOf, filledUp, mostDiverse } from './diversity.ts';
+import { whyUnlisted } from './listing.ts';
 
 /** How many of the newest shutdown notices stay in the configuration even if their processes are disconnected. */
 const DEPARTURES_KEPT = 16;

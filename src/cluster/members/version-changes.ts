@@ -1,14 +1,14 @@
-import { HoldfastError } from '../../base/errors.js';
-import { type VersionRange, versionError } from '../../disk/entry-version.js';
-import type { MemberReply } from '../../engine/member-requests.js';
-import type { ShardId } from '../../engine/router.js';
-import { type ClusterVersion, versionOf } from '../../raft/configuration.js';
-import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
-import type { VersionStatus } from '../../status/status.js';
-import type { Clock } from '../clock.js';
-import type { GroupClock } from '../shard/group-clock.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import type { Network } from '../transport.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { type VersionRange, versionError } from '../../disk/entry-version.ts';
+import type { MemberReply } from '../../engine/member-requests.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { type ClusterVersion, versionOf } from '../../raft/configuration.ts';
+import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.ts';
+import type { VersionStatus } from '../../status/status.ts';
+import type { Clock } from '../clock.ts';
+import type { GroupClock } from '../shard/group-clock.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import type { Network } from '../transport.ts';
 
 /** Dependencies of {@link VersionChanges}. */
 export interface VersionChangesDeps {

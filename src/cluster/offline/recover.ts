@@ -3,8 +3,8 @@
  * 2.17). It operates on the data directory while that peer is stopped.
  */
 
-import { HoldfastError } from '../../base/errors.js';
-import { DirectoryLock } from '../../disk/directory-lock.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { DirectoryLock } from '../../disk/directory-lock.ts';
 import {
   type BootstrapRecord,
   hasRescue,
@@ -12,28 +12,28 @@ import {
   RESCUE_FILE,
   restoreIdentity,
   shardDirectory,
-} from '../../disk/identity.js';
-import { LogFile } from '../../disk/log-file.js';
-import type { LogHistory } from '../../disk/log-history.js';
-import { lostDirectory, moveLostFiles } from '../../disk/lost-files.js';
-import { native } from '../../native/addon.js';
-import { probePeer } from '../../net/status-client.js';
-import type { PeerCredentials } from '../../net/tls.js';
+} from '../../disk/identity.ts';
+import { LogFile } from '../../disk/log-file.ts';
+import type { LogHistory } from '../../disk/log-history.ts';
+import { lostDirectory, moveLostFiles } from '../../disk/lost-files.ts';
+import { native } from '../../native/addon.ts';
+import { probePeer } from '../../net/status-client.ts';
+import type { PeerCredentials } from '../../net/tls.ts';
 import {
   type Configuration,
   encodeConfiguration,
   type Member,
   memberIdOf,
   withOnlyVoter,
-} from '../../raft/configuration.js';
-import { majority } from '../../raft/quorum.js';
-import { writeSalvage } from '../damage/log-salvage.js';
-import { readRescue } from '../damage/rescue-file.js';
-import { historyOf, type ReadLog, readLog } from '../damage/salvage.js';
-import { newestTime } from '../entry-payload.js';
-import { recoveredBootstrap } from '../members/bootstrap.js';
-import { type ListedEntry, listEntries } from '../members/log-listing.js';
-import { awaitedMembers, tablesOf } from '../partial/offline.js';
+} from '../../raft/configuration.ts';
+import { majority } from '../../raft/quorum.ts';
+import { writeSalvage } from '../damage/log-salvage.ts';
+import { readRescue } from '../damage/rescue-file.ts';
+import { historyOf, type ReadLog, readLog } from '../damage/salvage.ts';
+import { newestTime } from '../entry-payload.ts';
+import { recoveredBootstrap } from '../members/bootstrap.ts';
+import { type ListedEntry, listEntries } from '../members/log-listing.ts';
+import { awaitedMembers, tablesOf } from '../partial/offline.ts';
 
 /** How many dropped entries of a shard are listed. A log can have millions, which would not fit into the heap. */
 const LISTED_MAX = 1_000;

@@ -1,9 +1,9 @@
 /** Bootstrap records (`BootstrapRecord`) for clusters with partial replication. */
-import { digestOf } from '../../base/digest.js';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import type { FirstShardRecovery } from '../../raft/configuration.js';
-import { ancestorsAfter } from '../members/bootstrap.js';
-import { firstPlacement } from './placement-table.js';
+import { digestOf } from '../../base/digest.ts';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import type { FirstShardRecovery } from '../../raft/configuration.ts';
+import { ancestorsAfter } from '../members/bootstrap.ts';
+import { firstPlacement } from './placement-table.ts';
 
 /** Adds the first placement table to the record of a new cluster. */
 export function withPlacement(bootstrap: BootstrapRecord, copies: number): BootstrapRecord {

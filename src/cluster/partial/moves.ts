@@ -3,8 +3,8 @@
  * progress of moves is in the other leaders' reports, so a new leader resumes where its predecessor stopped.
  */
 
-import type { MemberReply } from '../../engine/member-requests.js';
-import type { ShardId } from '../../engine/router.js';
+import type { MemberReply } from '../../engine/member-requests.ts';
+import type { ShardId } from '../../engine/router.ts';
 import {
   type Configuration,
   isNew,
@@ -12,14 +12,14 @@ import {
   membersOfRow,
   type PlacementTable,
   rowOf,
-} from '../../raft/configuration.js';
-import type { MemberId } from '../../raft/types.js';
-import type { MoveProgress, MoveStatus } from '../../status/partial.js';
-import { activityText, moveText, progressText } from '../../status/partial.js';
-import type { LeaderReports } from '../leader-reports.js';
-import { excessAfter, firstThatFits } from './budgets.js';
-import { movesBetween, movesTo, type PlannedMove, targetOf, withMove } from './placement-table.js';
-import { RowRevisions } from './row-revisions.js';
+} from '../../raft/configuration.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { MoveProgress, MoveStatus } from '../../status/partial.ts';
+import { activityText, moveText, progressText } from '../../status/partial.ts';
+import type { LeaderReports } from '../leader-reports.ts';
+import { excessAfter, firstThatFits } from './budgets.ts';
+import { movesBetween, movesTo, type PlannedMove, targetOf, withMove } from './placement-table.ts';
+import { RowRevisions } from './row-revisions.ts';
 
 /** Whether a member has a running process that votes in shard 0 and is not closing. */
 type IsAvailable = (member: Member) => boolean;

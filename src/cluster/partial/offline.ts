@@ -1,22 +1,22 @@
 /** The additional steps of `holdfast recover` under partial replication. */
 
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { damaged } from '../../disk/durable-file.js';
-import { type BootstrapRecord, shardDirectory } from '../../disk/identity.js';
-import { LogFile } from '../../disk/log-file.js';
-import { SnapshotFiles } from '../../disk/snapshot-files.js';
-import { CONFIGURATION } from '../../net/configuration-shapes.js';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { damaged } from '../../disk/durable-file.ts';
+import { type BootstrapRecord, shardDirectory } from '../../disk/identity.ts';
+import { LogFile } from '../../disk/log-file.ts';
+import { SnapshotFiles } from '../../disk/snapshot-files.ts';
+import { CONFIGURATION } from '../../net/configuration-shapes.ts';
 import {
   type Configuration,
   decodeConfiguration,
   electorateOf,
   firstConfiguration,
   type Member,
-} from '../../raft/configuration.js';
-import { readAuxFields } from '../../rdb/aux-fields.js';
-import { DROPPED_FIELD, MEMBERS_FIELD, parseField } from '../snapshot-fields.js';
-import { firstPlacement } from './placement-table.js';
-import { missingShardsError } from './recovery-plan.js';
+} from '../../raft/configuration.ts';
+import { readAuxFields } from '../../rdb/aux-fields.ts';
+import { DROPPED_FIELD, MEMBERS_FIELD, parseField } from '../snapshot-fields.ts';
+import { firstPlacement } from './placement-table.ts';
+import { missingShardsError } from './recovery-plan.ts';
 
 /** See `RecoverOptions`. */
 type Options = { dir: string; name: string; members?: readonly Member[]; copies?: number | undefined };

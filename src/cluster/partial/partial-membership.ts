@@ -3,12 +3,12 @@
  * keeps all Raft logs (rule H13). A process that still has the old id can therefore rejoin with its data, instead of
  * being rejected as part of a different cluster.
  */
-import type { BootstrapRecord } from '../../disk/identity.js';
-import type { Hello } from '../../net/handshake.js';
-import type { Refusal } from '../../net/link.js';
-import type { Milliseconds } from '../../raft/types.js';
-import { Membership, type MembershipRun } from '../members/membership.js';
-import type { ConnectedPeer } from '../transport.js';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import type { Hello } from '../../net/handshake.ts';
+import type { Refusal } from '../../net/link.ts';
+import type { Milliseconds } from '../../raft/types.ts';
+import { Membership, type MembershipRun } from '../members/membership.ts';
+import type { ConnectedPeer } from '../transport.ts';
 
 /** Rejects a handshake in which one side sent the previous cluster id. The code `IO` makes both reconnect soon. */
 const RECOVERED: Refusal = { code: 'IO', message: 'the cluster was recovered', isMutual: true };

@@ -4,20 +4,20 @@
  * range of terms and indexes above all earlier ones.
  */
 
-import { HoldfastError } from '../../base/errors.js';
-import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/partial-requests.js';
-import type { ShardId } from '../../engine/router.js';
-import { type Configuration, revisionOf, rowOf, type ShardRecovery } from '../../raft/configuration.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/partial-requests.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { type Configuration, revisionOf, rowOf, type ShardRecovery } from '../../raft/configuration.ts';
 import {
   GENERATIONS_PER_CLUSTER,
   generationOf,
   nextGeneration,
   startOf,
-} from '../../raft/partial/generation.js';
-import { hasQuorum } from '../../raft/quorum.js';
-import type { EntryId, MemberId } from '../../raft/types.js';
-import { NO_ENTRY } from '../archive/layout.js';
-import { refused } from '../members/member-changes.js';
+} from '../../raft/partial/generation.ts';
+import { hasQuorum } from '../../raft/quorum.ts';
+import type { EntryId, MemberId } from '../../raft/types.ts';
+import { NO_ENTRY } from '../archive/layout.ts';
+import { refused } from '../members/member-changes.ts';
 
 /** What one process has reported about its copy of one shard, and about its connections. */
 type Found = ShardCopy & Omit<Survey, 'shards'>;

@@ -2,7 +2,7 @@
  * How a shard's leader brings its voters in line with the shard's row: the members that the placement table assigns to
  * it (rule H6).
  */
-import type { ShardId } from '../../engine/router.js';
+import type { ShardId } from '../../engine/router.ts';
 import {
   type Configuration,
   type Member,
@@ -11,10 +11,10 @@ import {
   rowOf,
   votersOf,
   withoutVote,
-} from '../../raft/configuration.js';
-import type { Electorate } from '../../raft/quorum.js';
-import type { MemberId } from '../../raft/types.js';
-import type { ShardReport } from '../protocol.js';
+} from '../../raft/configuration.ts';
+import type { Electorate } from '../../raft/quorum.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { ShardReport } from '../protocol.ts';
 
 /** What the leader of a shard knows about the processes. */
 export interface LeaderView {

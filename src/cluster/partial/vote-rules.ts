@@ -1,4 +1,4 @@
-import type { VoteRules } from '../members/join-and-leave.js';
+import type { VoteRules } from '../members/join-and-leave.ts';
 
 /** What `open()` and `close()` wait for when a member votes only in the shards placed on it (rules C12 and C13). */
 export const OWN_ROWS: VoteRules = {

@@ -5,10 +5,10 @@
  * from the lease clock.
  */
 
-import type { ShardId } from '../../engine/router.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { DriverStatus } from '../protocol.js';
-import type { ConnectedPeer, Network } from '../transport.js';
+import type { ShardId } from '../../engine/router.ts';
+import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import type { DriverStatus } from '../protocol.ts';
+import type { ConnectedPeer, Network } from '../transport.ts';
 
 /** How long a peer must have been connected before it receives a shard for load balancing. */
 const SETTLED_MS = 10_000;

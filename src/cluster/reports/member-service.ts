@@ -3,25 +3,25 @@
  * that the leader of each shard reports, so that any process can tell whether a peer is safe to stop.
  */
 
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError, toHoldfastError } from '../../base/errors.js';
-import { count, either, objectOf, string } from '../../base/json-shape.js';
-import { deferred, within } from '../../base/wait.js';
-import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import type { ShardId } from '../../engine/router.js';
-import { FrameKind } from '../../net/codec/frame.js';
-import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
-import { type Configuration, revisionOf, votersOf } from '../../raft/configuration.js';
-import { hasQuorum, majority } from '../../raft/quorum.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import { namesOf } from '../../status/peers.js';
-import type { Clock } from '../clock.js';
-import { LeaderReports } from '../leader-reports.js';
-import { waiting } from '../members/member-changes.js';
-import { describeSplit, type Mesh } from '../members/mesh.js';
-import type { Failure, PeerInfo, ShardReport, ShardVoteState } from '../protocol.js';
-import type { Network } from '../transport.js';
-import { MEMBER_REPLY, MEMBER_REQUEST } from './member-shapes.js';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError, toHoldfastError } from '../../base/errors.ts';
+import { count, either, objectOf, string } from '../../base/json-shape.ts';
+import { deferred, within } from '../../base/wait.ts';
+import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { FrameKind } from '../../net/codec/frame.ts';
+import { decodeJson, encodeJson } from '../../net/codec/json-body.ts';
+import { type Configuration, revisionOf, votersOf } from '../../raft/configuration.ts';
+import { hasQuorum, majority } from '../../raft/quorum.ts';
+import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import { namesOf } from '../../status/peers.ts';
+import type { Clock } from '../clock.ts';
+import { LeaderReports } from '../leader-reports.ts';
+import { waiting } from '../members/member-changes.ts';
+import { describeSplit, type Mesh } from '../members/mesh.ts';
+import type { Failure, PeerInfo, ShardReport, ShardVoteState } from '../protocol.ts';
+import type { Network } from '../transport.ts';
+import { MEMBER_REPLY, MEMBER_REQUEST } from './member-shapes.ts';
 
 /** Leader reports expire after this time. Leaders report twice a second. */
 const REPORT_MS_MAX = 2_000;

@@ -12,14 +12,14 @@ import {
   optional,
   string,
   unionOf,
-} from '../../base/json-shape.js';
-import { ENTRY_ID } from '../../disk/entry-id-shape.js';
-import type { Done, MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/partial-requests.js';
-import { checkJson } from '../../net/codec/json-body.js';
-import { ADDRESS, DEPARTURE_FIELDS, SHARD_RECOVERY_FIELDS } from '../../net/configuration-shapes.js';
-import type { StatusClient } from '../../net/status-client.js';
-import { WORK } from './report-shape.js';
+} from '../../base/json-shape.ts';
+import { ENTRY_ID } from '../../disk/entry-id-shape.ts';
+import type { Done, MemberReply, MemberRequest } from '../../engine/member-requests.ts';
+import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/partial-requests.ts';
+import { checkJson } from '../../net/codec/json-body.ts';
+import { ADDRESS, DEPARTURE_FIELDS, SHARD_RECOVERY_FIELDS } from '../../net/configuration-shapes.ts';
+import type { StatusClient } from '../../net/status-client.ts';
+import { WORK } from './report-shape.ts';
 
 const IDS = listOf(count);
 const CONNECTIONS_FIELDS: Fields<Connections> = { id: count, name: string, connected: IDS };

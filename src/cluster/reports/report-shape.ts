@@ -13,16 +13,16 @@ import {
   type Shape,
   shapeOf,
   string,
-} from '../../base/json-shape.js';
-import { ENTRY_ID } from '../../disk/entry-id-shape.js';
-import type { MaxMemoryPolicy } from '../../native/addon.js';
-import { ADDRESS, CONFIGURATION } from '../../net/configuration-shapes.js';
-import { DISK_WAIT_TEXTS, type DiskWait } from '../../status/disk-stall.js';
-import { STEPS, type Work } from '../../status/progress.js';
-import { APPLIED } from '../archive/shapes.js';
-import type { Copying } from '../partial-protocol.js';
-import type { BackupReport, ShardBackup, ShardReport } from '../protocol.js';
-import type { Listing, Report } from '../transport.js';
+} from '../../base/json-shape.ts';
+import { ENTRY_ID } from '../../disk/entry-id-shape.ts';
+import type { MaxMemoryPolicy } from '../../native/addon.ts';
+import { ADDRESS, CONFIGURATION } from '../../net/configuration-shapes.ts';
+import { DISK_WAIT_TEXTS, type DiskWait } from '../../status/disk-stall.ts';
+import { STEPS, type Work } from '../../status/progress.ts';
+import { APPLIED } from '../archive/shapes.ts';
+import type { Copying } from '../partial-protocol.ts';
+import type { BackupReport, ShardBackup, ShardReport } from '../protocol.ts';
+import type { Listing, Report } from '../transport.ts';
 
 const AMOUNT = shapeOf<number>((value) => Number.isFinite(value) && (value as number) >= 0);
 const IDS = listOf(count);

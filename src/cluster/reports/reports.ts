@@ -1,23 +1,23 @@
 /** The status reports that each process sends to all connected peers: its shards, known members and RESP address. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { FrameKind } from '../../net/codec/frame.js';
-import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
-import type { Member } from '../../raft/configuration.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Work } from '../../status/progress.js';
-import type { Backups } from '../backup/backups.js';
-import type { KnownMembers } from '../members/known-members.js';
-import type { Membership } from '../members/membership.js';
-import type { Mesh } from '../members/mesh.js';
-import { refersTo } from '../members/own-cluster.js';
-import type { DriverStatus, ShardReport, WorkerEvent } from '../protocol.js';
-import { REPORTED_FIELDS } from '../protocol.js';
-import type { Listing, Network, Report } from '../transport.js';
-import type { LeaderBalancer } from './leader-balancer.js';
-import type { MemberService } from './member-service.js';
-import { REPORT } from './report-shape.js';
-import type { Roster } from './roster.js';
+import { FrameKind } from '../../net/codec/frame.ts';
+import { decodeJson, encodeJson } from '../../net/codec/json-body.ts';
+import type { Member } from '../../raft/configuration.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { Work } from '../../status/progress.ts';
+import type { Backups } from '../backup/backups.ts';
+import type { KnownMembers } from '../members/known-members.ts';
+import type { Membership } from '../members/membership.ts';
+import type { Mesh } from '../members/mesh.ts';
+import { refersTo } from '../members/own-cluster.ts';
+import type { DriverStatus, ShardReport, WorkerEvent } from '../protocol.ts';
+import { REPORTED_FIELDS } from '../protocol.ts';
+import type { Listing, Network, Report } from '../transport.ts';
+import type { LeaderBalancer } from './leader-balancer.ts';
+import type { MemberService } from './member-service.ts';
+import { REPORT } from './report-shape.ts';
+import type { Roster } from './roster.ts';
 
 /** The components that supply the content of outgoing reports and consume incoming ones. */
 export interface ReportsDeps extends Pick<Network, 'send' | 'connected'> {

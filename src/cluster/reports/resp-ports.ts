@@ -1,9 +1,9 @@
 /** The RESP server addresses that processes have reported. They are not in the log, as a restart can change them. */
 
-import { formatAddress, isAnyAddress, parseAddress } from '../../net/address.js';
-import type { MemberId } from '../../raft/types.js';
-import type { RespPort } from '../../status/status.js';
-import type { PeerInfo } from '../protocol.js';
+import { formatAddress, isAnyAddress, parseAddress } from '../../net/address.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { RespPort } from '../../status/status.ts';
+import type { PeerInfo } from '../protocol.ts';
 
 /**
  * A discovered process can start its RESP server before it knows its own address, so it may report a wildcard host such

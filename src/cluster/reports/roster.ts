@@ -1,15 +1,15 @@
-import { type Hello, zeroId } from '../../net/handshake.js';
-import type { Link } from '../../net/link.js';
-import { type Member, memberOf } from '../../raft/configuration.js';
-import type { MemberId } from '../../raft/types.js';
-import { type DiskWait, diskStallOf } from '../../status/disk-stall.js';
-import type { RespPort } from '../../status/status.js';
-import type { KnownMembers, KnownProcess } from '../members/known-members.js';
-import type { Membership } from '../members/membership.js';
-import type { Mesh } from '../members/mesh.js';
-import type { PeerInfo, WorkerSetup } from '../protocol.js';
-import type { Network, Report } from '../transport.js';
-import { RespPorts } from './resp-ports.js';
+import { type Hello, zeroId } from '../../net/handshake.ts';
+import type { Link } from '../../net/link.ts';
+import { type Member, memberOf } from '../../raft/configuration.ts';
+import type { MemberId } from '../../raft/types.ts';
+import { type DiskWait, diskStallOf } from '../../status/disk-stall.ts';
+import type { RespPort } from '../../status/status.ts';
+import type { KnownMembers, KnownProcess } from '../members/known-members.ts';
+import type { Membership } from '../members/membership.ts';
+import type { Mesh } from '../members/mesh.ts';
+import type { PeerInfo, WorkerSetup } from '../protocol.ts';
+import type { Network, Report } from '../transport.ts';
+import { RespPorts } from './resp-ports.ts';
 
 /** Dependencies of a {@link Roster}. */
 export interface RosterDeps extends Pick<Network, 'connected'> {

@@ -12,11 +12,11 @@ import {
   optional,
   string,
   unionOf,
-} from '../../base/json-shape.js';
-import { ENTRY_ID } from '../../disk/entry-id-shape.js';
-import { FrameKind } from '../../net/codec/frame.js';
-import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
-import type { MemberId, Position, Term } from '../../raft/types.js';
+} from '../../base/json-shape.ts';
+import { ENTRY_ID } from '../../disk/entry-id-shape.ts';
+import { FrameKind } from '../../net/codec/frame.ts';
+import { decodeJson, encodeJson } from '../../net/codec/json-body.ts';
+import type { MemberId, Position, Term } from '../../raft/types.ts';
 
 /** What the election chooses: the leader of the shard with this number, or the process that bootstraps the cluster. */
 export type Subject = number | 'bootstrap';

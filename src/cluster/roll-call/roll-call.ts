@@ -13,16 +13,16 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { ShardId } from '../../engine/router.js';
-import { rollCallGenerationOf } from '../../raft/generation.js';
-import type { Debug, EntryId, MemberId, Milliseconds, Position, Term } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { PeerList } from '../discovery/peer-list.js';
-import type { Membership } from '../members/membership.js';
-import type { Network } from '../transport.js';
-import { type Answer, type Call, encodeRollCall, type RollCallMessage, type Subject } from './messages.js';
-import { type Positions, type ProcessesAt, positionsIn, type Roll, Round } from './round.js';
-import { RollCallRules } from './rules.js';
+import type { ShardId } from '../../engine/router.ts';
+import { rollCallGenerationOf } from '../../raft/generation.ts';
+import type { Debug, EntryId, MemberId, Milliseconds, Position, Term } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { PeerList } from '../discovery/peer-list.ts';
+import type { Membership } from '../members/membership.ts';
+import type { Network } from '../transport.ts';
+import { type Answer, type Call, encodeRollCall, type RollCallMessage, type Subject } from './messages.ts';
+import { type Positions, type ProcessesAt, positionsIn, type Roll, Round } from './round.ts';
+import { RollCallRules } from './rules.ts';
 
 /**
  * Tick interval: `active` while an election to bootstrap the cluster or restart it after quorum loss may be imminent,

@@ -2,9 +2,9 @@
  * Collects the answers of all processes in the peer list, in one polling round before a unanimous election (rules L1
  * and L2).
  */
-import type { MemberId, Milliseconds, Position } from '../../raft/types.js';
-import type { ListAnswer } from '../discovery/peer-list.js';
-import type { Answer, Subject } from './messages.js';
+import type { MemberId, Milliseconds, Position } from '../../raft/types.ts';
+import type { ListAnswer } from '../discovery/peer-list.ts';
+import type { Answer, Subject } from './messages.ts';
 
 /** Returns the processes known to run at an address: this process or connected ones. */
 export type ProcessesAt = (address: string) => readonly MemberId[];

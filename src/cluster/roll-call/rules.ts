@@ -1,7 +1,7 @@
-import { nextRollCallTerm } from '../../raft/generation.js';
-import { majority } from '../../raft/quorum.js';
-import type { MemberId, Milliseconds, Position, Term } from '../../raft/types.js';
-import { isSamePosition, type Positions } from './round.js';
+import { nextRollCallTerm } from '../../raft/generation.ts';
+import { majority } from '../../raft/quorum.ts';
+import type { MemberId, Milliseconds, Position, Term } from '../../raft/types.ts';
+import { isSamePosition, type Positions } from './round.ts';
 
 /**
  * The safety-critical decisions of a roll call (the unanimous election that bootstraps a cluster or restarts it after

@@ -1,10 +1,10 @@
 /** Explains to users what is delaying the election that bootstraps a cluster or restarts it after quorum loss. */
-import { isSecretMismatch, ROTATION_STEPS } from '../../base/error-tags.js';
-import { withDeadNodeAdvice } from '../../status/kubernetes.js';
-import { capitalized } from '../../status/peers.js';
-import type { PeerList } from '../discovery/peer-list.js';
-import type { ListWait, WorkerSetup } from '../protocol.js';
-import type { RollCallWait } from './roll-call.js';
+import { isSecretMismatch, ROTATION_STEPS } from '../../base/error-tags.ts';
+import { withDeadNodeAdvice } from '../../status/kubernetes.ts';
+import { capitalized } from '../../status/peers.ts';
+import type { PeerList } from '../discovery/peer-list.ts';
+import type { ListWait, WorkerSetup } from '../protocol.ts';
+import type { RollCallWait } from './roll-call.ts';
 
 /** Maximum number of addresses to name in a message. */
 const NAMED_MAX = 10;

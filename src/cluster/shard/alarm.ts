@@ -1,6 +1,6 @@
-import { REST_HEARTBEAT_MS_MAX } from '../../raft/limits.js';
-import type { Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
+import { REST_HEARTBEAT_MS_MAX } from '../../raft/limits.ts';
+import type { Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
 
 /** The delay until the next maintenance pass: after a change, under steady traffic, and when idle. */
 const MAINTENANCE_MS = { changed: 25, steady: 100, idle: 400 } as const;

@@ -1,6 +1,6 @@
-import type { NativeCommitPages } from '../../native/addon-read-lease.js';
-import type { Milliseconds, Term } from '../../raft/types.js';
-import type { ShardDriverDeps } from './shard-driver.js';
+import type { NativeCommitPages } from '../../native/addon-read-lease.ts';
+import type { Milliseconds, Term } from '../../raft/types.ts';
+import type { ShardDriverDeps } from './shard-driver.ts';
 
 type Deps = Pick<ShardDriverDeps, 'shard' | 'raft' | 'machine' | 'clock' | 'readLeases'>;
 

@@ -2,9 +2,9 @@
  * Decides how much of the log a leader retains for its followers after a snapshot, and when it throttles writes so that
  * they can catch up.
  */
-import type { Raft } from '../../raft/raft.js';
-import type { EntryId, FollowerStatus, LogIndex, MemberId } from '../../raft/types.js';
-import type { ShardTransport } from '../transport.js';
+import type { Raft } from '../../raft/raft.ts';
+import type { EntryId, FollowerStatus, LogIndex, MemberId } from '../../raft/types.ts';
+import type { ShardTransport } from '../transport.ts';
 
 /** For each follower, the index of the last snapshot that was sent over its current connection. */
 export type SentSnapshots = ReadonlyMap<MemberId, LogIndex>;

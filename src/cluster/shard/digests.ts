@@ -1,13 +1,13 @@
-import { votersOf } from '../../raft/configuration.js';
-import type { LogIndex, MemberId } from '../../raft/types.js';
+import { votersOf } from '../../raft/configuration.ts';
+import type { LogIndex, MemberId } from '../../raft/types.ts';
 import {
   COMPARE_EVERY_ENTRIES,
   Comparisons,
   type DigestReport,
   DivergenceError,
   lostEntryError,
-} from '../comparison.js';
-import type { ShardDriverDeps } from './shard-driver.js';
+} from '../comparison.ts';
+import type { ShardDriverDeps } from './shard-driver.ts';
 
 /** Detects peers whose data has diverged from the majority (rule D6), or that have lost entries (rule I4). */
 export class Digests {

@@ -1,8 +1,8 @@
 /** Observes the leaders of one shard, and reports changes as events. It does no I/O. */
 
-import type { ShardId } from '../../engine/router.js';
-import type { MemberId, Message, RaftStatus, Term } from '../../raft/types.js';
-import type { WorkerEvent } from '../protocol.js';
+import type { ShardId } from '../../engine/router.ts';
+import type { MemberId, Message, RaftStatus, Term } from '../../raft/types.ts';
+import type { WorkerEvent } from '../protocol.ts';
 
 /**
  * The driver calls {@link FailoverObserver.tick} in every maintenance pass. A longer gap means that the process was suspended.

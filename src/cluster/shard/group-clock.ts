@@ -1,6 +1,6 @@
-import type { Clock } from '../clock.js';
-import { type GroupTime, timeOf } from '../entry-payload.js';
-import type { ReplicatedLog } from './replicated-log.js';
+import type { Clock } from '../clock.ts';
+import { type GroupTime, timeOf } from '../entry-payload.ts';
+import type { ReplicatedLog } from './replicated-log.ts';
 
 /**
  * Reads a shard's replicated clock, the time by which all peers expire keys (rule D3). Only the leader may read it.

@@ -1,7 +1,7 @@
-import type { FrameKind } from '../../net/codec/frame.js';
-import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState, Term } from '../../raft/types.js';
-import type { DriverStatus, ToShard } from '../protocol.js';
-import type { ShardDriverDeps } from './shard-driver.js';
+import type { FrameKind } from '../../net/codec/frame.ts';
+import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState, Term } from '../../raft/types.ts';
+import type { DriverStatus, ToShard } from '../protocol.ts';
+import type { ShardDriverDeps } from './shard-driver.ts';
 
 /** Dependencies of {@link ShardHooks}. */
 export type HooksDeps = Pick<

@@ -1,8 +1,8 @@
 /** The log of a shard: in a directory, or only in memory. */
-import type { LogWriter } from '../../disk/disk-thread.js';
-import type { LogContent, LogRecord } from '../../disk/log-content.js';
-import type { NativeLogQueue } from '../../native/addon-disk.js';
-import type { EntryId, LogIndex } from '../../raft/types.js';
+import type { LogWriter } from '../../disk/disk-thread.ts';
+import type { LogContent, LogRecord } from '../../disk/log-content.ts';
+import type { NativeLogQueue } from '../../native/addon-disk.ts';
+import type { EntryId, LogIndex } from '../../raft/types.ts';
 
 /** Returns the size of the entries after `index`, whether they are in memory or not. */
 export type BytesAfter = (index: LogIndex) => number;

@@ -1,7 +1,7 @@
-import { limits } from '../../base/limits.js';
-import type { LogStorage } from './log-storage.js';
-import type { ReplicatedLog } from './replicated-log.js';
-import type { StateMachine } from './state-machine.js';
+import { limits } from '../../base/limits.ts';
+import type { LogStorage } from './log-storage.ts';
+import type { ReplicatedLog } from './replicated-log.ts';
+import type { StateMachine } from './state-machine.ts';
 
 /** For how much of the log a shard remembers the changed keys while no feed needs more: the most that a small store has. */
 const CHANGES_LOG_BYTES = 1.25 * limits.snapshotLogBytes;

@@ -1,7 +1,7 @@
-import { Waiters } from '../../base/wait.js';
-import { Condition } from '../../raft/native-log.js';
-import type { LogIndex, Milliseconds } from '../../raft/types.js';
-import type { ShardDriverDeps } from './shard-driver.js';
+import { Waiters } from '../../base/wait.ts';
+import { Condition } from '../../raft/native-log.ts';
+import type { LogIndex, Milliseconds } from '../../raft/types.ts';
+import type { ShardDriverDeps } from './shard-driver.ts';
 
 /** An entry that runs longer than this is reported, so that the operator can see what is blocking the shard. */
 const SLOW_MS = 5_000;

@@ -1,8 +1,8 @@
-import { Condition, Field } from '../../raft/native-log.js';
-import type { Milliseconds, ReadState, Term } from '../../raft/types.js';
-import { Barriers } from './barriers.js';
-import type { ShardHooks } from './hooks.js';
-import type { ShardDriverDeps } from './shard-driver.js';
+import { Condition, Field } from '../../raft/native-log.ts';
+import type { Milliseconds, ReadState, Term } from '../../raft/types.ts';
+import { Barriers } from './barriers.ts';
+import type { ShardHooks } from './hooks.ts';
+import type { ShardDriverDeps } from './shard-driver.ts';
 
 /** A ReadIndex request is resent after this long without a reply. */
 const READ_STALL_MS = 1_000;

@@ -1,25 +1,25 @@
 import { availableParallelism } from 'node:os';
 import { dirname } from 'node:path';
-import { addDuration, type Durations } from '../../base/histogram.js';
-import { codeOf } from '../../base/kinds.js';
-import { DiskThread, type DiskThreadOptions } from '../../disk/disk-thread.js';
-import type { VersionRange } from '../../disk/entry-version.js';
-import { removedPath } from '../../disk/snapshot-files.js';
-import { native } from '../../native/addon.js';
-import type { NativeLogs } from '../../native/addon-log.js';
-import { fsyncDirectory, rename, unlinkOpenFile } from '../../platform/files.js';
-import type { Writable } from '../../platform/new-file.js';
-import { openPrivate } from '../../platform/private-files.js';
-import { directoryId } from '../../platform/system.js';
-import { Rules } from '../../raft/rules.js';
-import type { Debug, Limits } from '../../raft/types.js';
-import { checkRdb, loadFile, saveSnapshot, type Watched } from '../../rdb/index.js';
-import { translated } from '../../rdb/native-jobs.js';
-import { loadStream, saveStream } from '../../rdb/streams.js';
-import { openArchive } from '../archive/thread.js';
-import { type Clock, processClock } from '../clock.js';
-import { StateMachine } from '../shard/state-machine.js';
-import type { ShardTimings } from '../timings.js';
+import { addDuration, type Durations } from '../../base/histogram.ts';
+import { codeOf } from '../../base/kinds.ts';
+import { DiskThread, type DiskThreadOptions } from '../../disk/disk-thread.ts';
+import type { VersionRange } from '../../disk/entry-version.ts';
+import { removedPath } from '../../disk/snapshot-files.ts';
+import { native } from '../../native/addon.ts';
+import type { NativeLogs } from '../../native/addon-log.ts';
+import { fsyncDirectory, rename, unlinkOpenFile } from '../../platform/files.ts';
+import type { Writable } from '../../platform/new-file.ts';
+import { openPrivate } from '../../platform/private-files.ts';
+import { directoryId } from '../../platform/system.ts';
+import { Rules } from '../../raft/rules.ts';
+import type { Debug, Limits } from '../../raft/types.ts';
+import { checkRdb, loadFile, saveSnapshot, type Watched } from '../../rdb/index.ts';
+import { translated } from '../../rdb/native-jobs.ts';
+import { loadStream, saveStream } from '../../rdb/streams.ts';
+import { openArchive } from '../archive/thread.ts';
+import { type Clock, processClock } from '../clock.ts';
+import { StateMachine } from '../shard/state-machine.ts';
+import type { ShardTimings } from '../timings.ts';
 
 /** An open snapshot file. */
 export interface OpenFile extends Writable {

@@ -1,6 +1,6 @@
-import { Condition } from '../../raft/native-log.js';
-import type { Milliseconds, ReadLeaseChange } from '../../raft/types.js';
-import type { ShardDriverDeps } from './shard-driver.js';
+import { Condition } from '../../raft/native-log.ts';
+import type { Milliseconds, ReadLeaseChange } from '../../raft/types.ts';
+import type { ShardDriverDeps } from './shard-driver.ts';
 
 /** A read lease is given back after this long without a read. Reacquiring it takes one heartbeat. */
 const IDLE_MS = 5_000;

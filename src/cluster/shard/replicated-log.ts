@@ -1,13 +1,13 @@
 /** The native log of a shard, as its driver uses it. */
 
-import { protocolError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { checkEntryVersions, type VersionRange } from '../../disk/entry-version.js';
-import type { NativeShardLog } from '../../native/addon-log.js';
-import { decodeJson } from '../../net/codec/json-body.js';
-import { CONFIGURATION } from '../../net/configuration-shapes.js';
-import { entryOf, type Log } from '../../raft/log.js';
-import type { Append, AppendReply, Term } from '../../raft/types.js';
+import { protocolError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { checkEntryVersions, type VersionRange } from '../../disk/entry-version.ts';
+import type { NativeShardLog } from '../../native/addon-log.ts';
+import { decodeJson } from '../../net/codec/json-body.ts';
+import { CONFIGURATION } from '../../net/configuration-shapes.ts';
+import { entryOf, type Log } from '../../raft/log.ts';
+import type { Append, AppendReply, Term } from '../../raft/types.ts';
 
 /** The log shared with the Raft core, plus the native methods for requests, clocks and the state machine. */
 export type ReplicatedLog = Log<NativeShardLog>;

@@ -1,9 +1,9 @@
-import { addDuration, type Durations } from '../../base/histogram.js';
-import type { VersionRange } from '../../disk/entry-version.js';
-import type { ShardId } from '../../engine/router.js';
-import type { Configuration } from '../../raft/configuration.js';
-import { Condition, Field } from '../../raft/native-log.js';
-import type { Raft } from '../../raft/raft.js';
+import { addDuration, type Durations } from '../../base/histogram.ts';
+import type { VersionRange } from '../../disk/entry-version.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { Configuration } from '../../raft/configuration.ts';
+import { Condition, Field } from '../../raft/native-log.ts';
+import type { Raft } from '../../raft/raft.ts';
 import type {
   EntryId,
   Heartbeat,
@@ -14,17 +14,17 @@ import type {
   RaftStatus,
   Ready,
   Term,
-} from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { DigestReport } from '../comparison.js';
-import type { SessionId } from '../entry-payload.js';
-import { isCurrent, transfereeOf, votersStatus, withoutReplicas } from '../followers.js';
-import { limitFreshness } from '../freshness.js';
-import type { CallerId, DriverStatus, PostFromShard } from '../protocol.js';
-import type { ShardTransport } from '../transport.js';
-import type { Alarm } from './alarm.js';
-import type { Barriers } from './barriers.js';
-import { CommitPageDriver } from './commit-page-driver.js';
+} from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { DigestReport } from '../comparison.ts';
+import type { SessionId } from '../entry-payload.ts';
+import { isCurrent, transfereeOf, votersStatus, withoutReplicas } from '../followers.ts';
+import { limitFreshness } from '../freshness.ts';
+import type { CallerId, DriverStatus, PostFromShard } from '../protocol.ts';
+import type { ShardTransport } from '../transport.ts';
+import type { Alarm } from './alarm.ts';
+import type { Barriers } from './barriers.ts';
+import { CommitPageDriver } from './commit-page-driver.ts';
 import {
   type Allowance,
   compactIndex,
@@ -32,17 +32,17 @@ import {
   lagBytes,
   type SentSnapshots,
   writeRate,
-} from './compaction.js';
-import { Digests } from './digests.js';
-import { FailoverObserver } from './failover-observer.js';
-import type { GroupClock } from './group-clock.js';
-import { ShardHooks } from './hooks.js';
-import type { LogStorage } from './log-storage.js';
-import { LongEntries } from './long-entries.js';
-import { OwnCalls } from './own-calls.js';
-import { ReadLeaseDriver } from './read-lease-driver.js';
-import { checkMessage, parsing, type ReplicatedLog } from './replicated-log.js';
-import type { MachineState, StateMachine } from './state-machine.js';
+} from './compaction.ts';
+import { Digests } from './digests.ts';
+import { FailoverObserver } from './failover-observer.ts';
+import type { GroupClock } from './group-clock.ts';
+import { ShardHooks } from './hooks.ts';
+import type { LogStorage } from './log-storage.ts';
+import { LongEntries } from './long-entries.ts';
+import { OwnCalls } from './own-calls.ts';
+import { ReadLeaseDriver } from './read-lease-driver.ts';
+import { checkMessage, parsing, type ReplicatedLog } from './replicated-log.ts';
+import type { MachineState, StateMachine } from './state-machine.ts';
 
 /** The delay before retrying a read barrier that the leader could not answer. */
 const RETRY_MS = 10;

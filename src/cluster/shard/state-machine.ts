@@ -1,13 +1,13 @@
 /** The state that results from committed entries. */
 
-import { rethrowBug } from '../../base/bugs.js';
-import { delay } from '../../base/wait.js';
-import { type NativeMachineState, native } from '../../native/addon.js';
-import { wakeUpSocket } from '../../native/wake-up-socket.js';
-import { Field } from '../../raft/native-log.js';
-import type { EntryId, LogIndex, Milliseconds, Term } from '../../raft/types.js';
-import { processClock } from '../clock.js';
-import type { ReplicatedLog } from './replicated-log.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { delay } from '../../base/wait.ts';
+import { type NativeMachineState, native } from '../../native/addon.ts';
+import { wakeUpSocket } from '../../native/wake-up-socket.ts';
+import { Field } from '../../raft/native-log.ts';
+import type { EntryId, LogIndex, Milliseconds, Term } from '../../raft/types.ts';
+import { processClock } from '../clock.ts';
+import type { ReplicatedLog } from './replicated-log.ts';
 
 /**
  * How long `replay` blocks for an entry that runs on another thread. The shards are not open yet, so no heartbeat is

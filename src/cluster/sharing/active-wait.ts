@@ -5,8 +5,8 @@
  * waits to see that the cluster that last wrote to the archive has stopped.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../clock.js';
-import type { ArchiveWait } from '../protocol.js';
+import type { Clock } from '../clock.ts';
+import type { ArchiveWait } from '../protocol.ts';
 
 /**
  * While the lock holder's wait for the backup archive is progressing, its message in the lock file contains a

@@ -3,17 +3,17 @@
  * second socket, and the voter replies with the descriptors. No frame is involved, so another release never sees a request.
  */
 
-import { rethrowBug } from '../../base/bugs.js';
-import { messageOf } from '../../base/kinds.js';
-import { native } from '../../native/addon.js';
-import type { NativeCommitPages, PageRequest } from '../../native/addon-read-lease.js';
-import type { Debug, Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { WorkerSetup } from '../protocol.js';
-import type { Alarm } from '../shard/alarm.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import type { Network } from '../transport.js';
-import type { Lanes } from './lanes.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { native } from '../../native/addon.ts';
+import type { NativeCommitPages, PageRequest } from '../../native/addon-read-lease.ts';
+import type { Debug, Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { WorkerSetup } from '../protocol.ts';
+import type { Alarm } from '../shard/alarm.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import type { Network } from '../transport.ts';
+import type { Lanes } from './lanes.ts';
 
 /** How long a standby waits for a reply, and after a failure before it asks again. */
 const RETRY_MS = 1_000;

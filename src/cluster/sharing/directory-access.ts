@@ -4,17 +4,17 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt, logBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { delay } from '../../base/wait.js';
+import { attempt, logBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { delay } from '../../base/wait.ts';
 import {
   ANSWER_MS,
   DirectoryLock,
   type Lock,
   lockPath,
   OtherThreadError,
-} from '../../disk/directory-lock.js';
-import { unlessCorrupt } from '../../disk/durable-file.js';
+} from '../../disk/directory-lock.ts';
+import { unlessCorrupt } from '../../disk/durable-file.ts';
 import {
   checkFileNames,
   hasIdentity,
@@ -24,20 +24,20 @@ import {
   readIdentity,
   type StoredIdentity,
   shardDirectory,
-} from '../../disk/identity.js';
-import { IDENTITY_FILE } from '../../disk/needed-files.js';
-import { native } from '../../native/addon.js';
-import { type Address, formatAddress, isAddress, parseAddress } from '../../net/address.js';
-import type { CheckedOptions } from '../../options/open.js';
-import { warnIfRootCreatesStore } from '../../platform/ownership.js';
-import { removeLeftRdbFiles } from '../../platform/temporary-files.js';
-import { type Clock, processClock } from '../clock.js';
-import type { ArchiveWait, PeerInfo } from '../protocol.js';
-import { type ActiveWait, messageOfWait } from './active-wait.js';
-import { checkSocketPath } from './directory-socket.js';
-import { type OptionListener, OptionWatch } from './option-watch.js';
-import { isVoteDue, isWaiting, Presence, processesFolder, setVoteDue } from './presence.js';
-import { identityOptionsOf } from './settings.js';
+} from '../../disk/identity.ts';
+import { IDENTITY_FILE } from '../../disk/needed-files.ts';
+import { native } from '../../native/addon.ts';
+import { type Address, formatAddress, isAddress, parseAddress } from '../../net/address.ts';
+import type { CheckedOptions } from '../../options/open.ts';
+import { warnIfRootCreatesStore } from '../../platform/ownership.ts';
+import { removeLeftRdbFiles } from '../../platform/temporary-files.ts';
+import { type Clock, processClock } from '../clock.ts';
+import type { ArchiveWait, PeerInfo } from '../protocol.ts';
+import { type ActiveWait, messageOfWait } from './active-wait.ts';
+import { checkSocketPath } from './directory-socket.ts';
+import { type OptionListener, OptionWatch } from './option-watch.ts';
+import { isVoteDue, isWaiting, Presence, processesFolder, setVoteDue } from './presence.ts';
+import { identityOptionsOf } from './settings.ts';
 
 /** How often `open()` and `close()` check on the other processes. */
 export const POLL_MS = 20;

@@ -6,29 +6,29 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
-import { attempt, rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { limits } from '../../base/limits.js';
-import { readIdentity, type StoredIdentity } from '../../disk/identity.js';
-import { firstProposal } from '../../disk/kept-name.js';
-import { native } from '../../native/addon.js';
-import type { NativeLaneSocket } from '../../native/addon-log.js';
-import type { PageRequest } from '../../native/addon-read-lease.js';
-import type { LinkTarget } from '../../net/link-targets.js';
-import { descriptorOf } from '../../net/socket-io.js';
-import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
-import { isLinux } from '../../platform/system.js';
-import type { MemberId } from '../../raft/types.js';
-import type { WorkerSetup } from '../protocol.js';
-import type { PageOffer } from './commit-pages.js';
+import { attempt, rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { limits } from '../../base/limits.ts';
+import { readIdentity, type StoredIdentity } from '../../disk/identity.ts';
+import { firstProposal } from '../../disk/kept-name.ts';
+import { native } from '../../native/addon.ts';
+import type { NativeLaneSocket } from '../../native/addon-log.ts';
+import type { PageRequest } from '../../native/addon-read-lease.ts';
+import type { LinkTarget } from '../../net/link-targets.ts';
+import { descriptorOf } from '../../net/socket-io.ts';
+import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.ts';
+import { isLinux } from '../../platform/system.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { WorkerSetup } from '../protocol.ts';
+import type { PageOffer } from './commit-pages.ts';
 import {
   Presence,
   presenceFiles,
   processesFolder,
   protectProcessesFolder,
   protectSecret,
-} from './presence.js';
+} from './presence.ts';
 
 /** What the listening side does with its sockets. */
 export interface SocketHandlers {

@@ -3,14 +3,14 @@
  * asked for the commit pages. `native/src/log/lanes.rs` carries the frames, and resends them when a lane closes.
  */
 
-import { rethrowBug } from '../../base/bugs.js';
-import { messageOf } from '../../base/kinds.js';
-import type { DiskThread } from '../../disk/disk-thread.js';
-import type { NativeLaneSocket, NativeLogs } from '../../native/addon-log.js';
-import type { Debug, MemberId, Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import type { Network } from '../transport.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { messageOf } from '../../base/kinds.ts';
+import type { DiskThread } from '../../disk/disk-thread.ts';
+import type { NativeLaneSocket, NativeLogs } from '../../native/addon-log.ts';
+import type { Debug, MemberId, Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import type { Network } from '../transport.ts';
 
 /** The least time between two lanes of a standby. It lets a configuration that closed a lane cross the bulk connection. */
 const REOPEN_MS = 1_000;

@@ -9,8 +9,8 @@
 import { closeSync, existsSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { backoffMs } from '../../base/backoff.js';
-import { attempt } from '../../base/bugs.js';
+import { backoffMs } from '../../base/backoff.ts';
+import { attempt } from '../../base/bugs.ts';
 import {
   boolean,
   objectOf,
@@ -20,8 +20,8 @@ import {
   type Shape,
   shapeOf,
   string,
-} from '../../base/json-shape.js';
-import { replaceFile } from '../../disk/durable-file.js';
+} from '../../base/json-shape.ts';
+import { replaceFile } from '../../disk/durable-file.ts';
 import {
   destructiveOptions,
   differingOptions,
@@ -29,11 +29,11 @@ import {
   type StoreOptions,
   type StoreSecrets,
   shouldReplace,
-} from '../../options/store-options.js';
-import { openPrivateSync, readPrivateSync } from '../../platform/private-files.js';
-import type { Clock } from '../clock.js';
-import { type Presence, processesFolder } from './presence.js';
-import { comparable, type SecretProofs, SecretProver } from './secret-comparison.js';
+} from '../../options/store-options.ts';
+import { openPrivateSync, readPrivateSync } from '../../platform/private-files.ts';
+import type { Clock } from '../clock.ts';
+import { type Presence, processesFolder } from './presence.ts';
+import { comparable, type SecretProofs, SecretProver } from './secret-comparison.ts';
 
 const PREFIX = 'options-';
 const RECORD_FILE = 'store-options';

@@ -6,16 +6,16 @@
  */
 import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
-import { HoldfastError } from '../../base/errors.js';
-import type { DiskThread } from '../../disk/disk-thread.js';
-import { fileError, freeBytesOf } from '../../disk/durable-file.js';
-import { type Identity, shardDirectory } from '../../disk/identity.js';
-import { native } from '../../native/addon.js';
-import { retryWhileInUse } from '../../net/address-in-use.js';
-import type { WorkerSetup } from '../protocol.js';
-import { type BytesAfter, DiskLog, type StoredLog } from '../shard/log-storage.js';
-import type { ReplicatedLog } from '../shard/replicated-log.js';
-import { type KeptShard, Promotion } from './promotion.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { DiskThread } from '../../disk/disk-thread.ts';
+import { fileError, freeBytesOf } from '../../disk/durable-file.ts';
+import { type Identity, shardDirectory } from '../../disk/identity.ts';
+import { native } from '../../native/addon.ts';
+import { retryWhileInUse } from '../../net/address-in-use.ts';
+import type { WorkerSetup } from '../protocol.ts';
+import { type BytesAfter, DiskLog, type StoredLog } from '../shard/log-storage.ts';
+import type { ReplicatedLog } from '../shard/replicated-log.ts';
+import { type KeptShard, Promotion } from './promotion.ts';
 
 /**
  * Extra free disk space needed to take over a directory: for file headers, and for entries that the in-memory replica

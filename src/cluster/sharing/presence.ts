@@ -4,20 +4,20 @@
  */
 import { closeSync, existsSync, fstatSync, ftruncateSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { attempt, rethrowBug } from '../../base/bugs.js';
-import { digestOf } from '../../base/digest.js';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf } from '../../base/kinds.js';
-import { systemError } from '../../base/system-error.js';
-import { openedTwice, ownNote } from '../../disk/directory-lock.js';
-import { fileError, isStillThere, makeDirectory } from '../../disk/durable-file.js';
-import { shardDirectory } from '../../disk/identity.js';
-import { native } from '../../native/addon.js';
-import { lockUnlessTaken } from '../../native/file-lock.js';
-import { OPEN_OR_CREATE, userId } from '../../platform/files.js';
-import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.js';
-import { checkDataDirectory, isGranted, mayWriteBeside, restrictToOwner } from '../../platform/ownership.js';
-import { openPrivateSync } from '../../platform/private-files.js';
+import { attempt, rethrowBug } from '../../base/bugs.ts';
+import { digestOf } from '../../base/digest.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf } from '../../base/kinds.ts';
+import { systemError } from '../../base/system-error.ts';
+import { openedTwice, ownNote } from '../../disk/directory-lock.ts';
+import { fileError, isStillThere, makeDirectory } from '../../disk/durable-file.ts';
+import { shardDirectory } from '../../disk/identity.ts';
+import { native } from '../../native/addon.ts';
+import { lockUnlessTaken } from '../../native/file-lock.ts';
+import { OPEN_OR_CREATE, userId } from '../../platform/files.ts';
+import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.ts';
+import { checkDataDirectory, isGranted, mayWriteBeside, restrictToOwner } from '../../platform/ownership.ts';
+import { openPrivateSync } from '../../platform/private-files.ts';
 
 const PREFIX = 'process-';
 /** A process's state is its file's size. Extending a sparse file works even on a full disk, unlike a write. */

@@ -5,15 +5,15 @@
  * the process that had the lock before, and can be ahead of or behind the replica. Neither side may lose anything: the
  * cluster relies on the entries acknowledged from that disk, and reads from memory must never go back in time.
  */
-import { HoldfastError } from '../../base/errors.js';
-import { invariant } from '../../raft/invariant.js';
-import type { EntryId, HardState, LogIndex, Term } from '../../raft/types.js';
-import type { Restored } from '../backup/restore.js';
-import type { BytesAfter, StoredLog } from '../shard/log-storage.js';
-import type { ReplicatedLog } from '../shard/replicated-log.js';
-import type { KeptCalls } from '../shard/shard-driver.js';
-import type { StateMachine } from '../shard/state-machine.js';
-import type { SnapshotStore } from '../snapshot/snapshot-store.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { invariant } from '../../raft/invariant.ts';
+import type { EntryId, HardState, LogIndex, Term } from '../../raft/types.ts';
+import type { Restored } from '../backup/restore.ts';
+import type { BytesAfter, StoredLog } from '../shard/log-storage.ts';
+import type { ReplicatedLog } from '../shard/replicated-log.ts';
+import type { KeptCalls } from '../shard/shard-driver.ts';
+import type { StateMachine } from '../shard/state-machine.ts';
+import type { SnapshotStore } from '../snapshot/snapshot-store.ts';
 
 /**
  * The shard state that a process keeps from its time as a replica. Keys and sessions stay in the native state machine.

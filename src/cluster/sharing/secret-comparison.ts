@@ -4,7 +4,7 @@
  * share. The private keys never leave memory, so a copy of the directory is useless for a dictionary attack.
  */
 import { createECDH, createHmac } from 'node:crypto';
-import type { StoreOptions, StoreSecrets } from '../../options/store-options.js';
+import type { StoreOptions, StoreSecrets } from '../../options/store-options.ts';
 
 /** What a process publishes so that other processes can compare secrets with it. */
 export interface SecretProofs {

@@ -1,6 +1,6 @@
-import type { IdentityOptions, StoredIdentity } from '../../disk/identity.js';
-import type { WorkerSettings } from '../../options/open.js';
-import type { WorkerSetup } from '../protocol.js';
+import type { IdentityOptions, StoredIdentity } from '../../disk/identity.ts';
+import type { WorkerSettings } from '../../options/open.ts';
+import type { WorkerSetup } from '../protocol.ts';
 
 /** Returns what a process with these settings expects of its directory's identity. */
 export function identityOptionsOf({

@@ -2,15 +2,15 @@
  * Sends a request to the other processes that share this directory, and collects their answers (rule W8). Standbys are
  * not connected to each other, so the active process relays both.
  */
-import { logBug } from '../../base/bugs.js';
-import { anything, boolean, count, listOf, objectOf, optional, string } from '../../base/json-shape.js';
-import { deferred, within } from '../../base/wait.js';
-import { NO_REPLY, type SiblingRequest } from '../../engine/engine.js';
-import { FrameKind } from '../../net/codec/frame.js';
-import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { Network } from '../transport.js';
+import { logBug } from '../../base/bugs.ts';
+import { anything, boolean, count, listOf, objectOf, optional, string } from '../../base/json-shape.ts';
+import { deferred, within } from '../../base/wait.ts';
+import { NO_REPLY, type SiblingRequest } from '../../engine/engine.ts';
+import { FrameKind } from '../../net/codec/frame.ts';
+import { decodeJson, encodeJson } from '../../net/codec/json-body.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { Network } from '../transport.ts';
 
 /** Reply timeouts: how long a process with a blocked event loop can delay a request. Relaying takes longer. */
 const REPLY_MS = { direct: 1_000, relayed: 1_500 } as const;

@@ -1,8 +1,8 @@
-import { backoffMs } from '../../base/backoff.js';
-import type { StoredIdentity } from '../../disk/identity.js';
-import type { Clock } from '../clock.js';
-import type { Failure, PeerInfo } from '../protocol.js';
-import type { DirectoryAccess } from './directory-access.js';
+import { backoffMs } from '../../base/backoff.ts';
+import type { StoredIdentity } from '../../disk/identity.ts';
+import type { Clock } from '../clock.ts';
+import type { Failure, PeerInfo } from '../protocol.ts';
+import type { DirectoryAccess } from './directory-access.ts';
 
 /**
  * Polling intervals for the lock. A blocking `flock` would need a thread that cannot be interrupted. A closed

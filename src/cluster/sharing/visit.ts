@@ -1,14 +1,14 @@
 /** Lets `holdfast status --dir` reach the process that has locked a directory without joining its store. */
 
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { sleep } from '../../base/timers.js';
-import { readBootstrap } from '../../disk/identity.js';
-import { native } from '../../native/addon.js';
-import { connectLocal, type StatusClient } from '../../net/status-client.js';
-import { checkDataDirectory } from '../../platform/ownership.js';
-import { checkSocketPath, socketOf } from './directory-socket.js';
-import { Presence } from './presence.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { sleep } from '../../base/timers.ts';
+import { readBootstrap } from '../../disk/identity.ts';
+import { native } from '../../native/addon.ts';
+import { connectLocal, type StatusClient } from '../../net/status-client.ts';
+import { checkDataDirectory } from '../../platform/ownership.ts';
+import { checkSocketPath, socketOf } from './directory-socket.ts';
+import { Presence } from './presence.ts';
 
 const RETRY_MS = 50;
 

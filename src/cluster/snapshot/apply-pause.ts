@@ -1,7 +1,7 @@
-import type { Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import type { StateMachine } from '../shard/state-machine.js';
+import type { Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import type { StateMachine } from '../shard/state-machine.ts';
 
 /** The longest a snapshot waits, in total, for multi-part requests to complete. */
 export const RECEIVE_MS_MAX = 60_000;

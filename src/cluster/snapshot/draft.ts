@@ -1,13 +1,13 @@
 /** Temporary storage for an incoming snapshot until the Raft core accepts it. */
 import { existsSync } from 'node:fs';
-import { attempt, logBug } from '../../base/bugs.js';
-import { within } from '../../base/wait.js';
-import { listSnapshots, type SnapshotFile } from '../../disk/snapshot-files.js';
-import type { SnapshotOffer } from '../../net/codec/snapshot-codec.js';
-import { writeAll } from '../../platform/new-file.js';
-import type { Watched } from '../../rdb/index.js';
-import type { SnapshotsDeps } from './snapshot-deps.js';
-import type { SnapshotState } from './snapshot-store.js';
+import { attempt, logBug } from '../../base/bugs.ts';
+import { within } from '../../base/wait.ts';
+import { listSnapshots, type SnapshotFile } from '../../disk/snapshot-files.ts';
+import type { SnapshotOffer } from '../../net/codec/snapshot-codec.ts';
+import { writeAll } from '../../platform/new-file.ts';
+import type { Watched } from '../../rdb/index.ts';
+import type { SnapshotsDeps } from './snapshot-deps.ts';
+import type { SnapshotState } from './snapshot-store.ts';
 
 /** What error messages call a snapshot that has no file. */
 const RECEIVED = "the leader's snapshot";

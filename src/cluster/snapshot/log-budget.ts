@@ -1,7 +1,7 @@
-import { limits } from '../../base/limits.js';
-import type { ShardId } from '../../engine/router.js';
-import type { Allowance } from '../shard/compaction.js';
-import { replayBytesMax, replayMsMax } from './replay-cost.js';
+import { limits } from '../../base/limits.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { Allowance } from '../shard/compaction.ts';
+import { replayBytesMax, replayMsMax } from './replay-cost.ts';
 
 /** What a shard has recorded about its log at its last tick. */
 export interface LogUsage {

@@ -1,7 +1,7 @@
-import { Waiters, within } from '../../base/wait.js';
-import type { SnapshotAck } from '../../net/codec/snapshot-codec.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
+import { Waiters, within } from '../../base/wait.ts';
+import type { SnapshotAck } from '../../net/codec/snapshot-codec.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
 
 /** After this time without a reply, a transfer has failed. */
 export const ACK_TIMEOUT_MS = 30_000;

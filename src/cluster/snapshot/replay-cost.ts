@@ -1,7 +1,7 @@
 /** Weighs the cost of replaying a log against the cost of a snapshot, which grows with the data (rule S5). */
-import { limits } from '../../base/limits.js';
-import type { LogIndex } from '../../raft/types.js';
-import type { StateMachine } from '../shard/state-machine.js';
+import { limits } from '../../base/limits.ts';
+import type { LogIndex } from '../../raft/types.ts';
+import type { StateMachine } from '../shard/state-machine.ts';
 
 /** A slow core loads a snapshot of small keys at about this many bytes of memory per millisecond. */
 const LOADED_BYTES_PER_MS = 200_000;

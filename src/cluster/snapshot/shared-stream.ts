@@ -1,10 +1,10 @@
-import { logBug } from '../../base/bugs.js';
-import { delay } from '../../base/wait.js';
-import type { EntryId, Milliseconds } from '../../raft/types.js';
-import type { SaveStream } from '../../rdb/streams.js';
-import type { Clock } from '../clock.js';
-import type { OutgoingTransfer } from './outgoing-transfer.js';
-import { CHUNK_BYTES, type SnapshotSource } from './snapshot-source.js';
+import { logBug } from '../../base/bugs.ts';
+import { delay } from '../../base/wait.ts';
+import type { EntryId, Milliseconds } from '../../raft/types.ts';
+import type { SaveStream } from '../../rdb/streams.ts';
+import type { Clock } from '../clock.ts';
+import type { OutgoingTransfer } from './outgoing-transfer.ts';
+import { CHUNK_BYTES, type SnapshotSource } from './snapshot-source.ts';
 
 /** The number of buffered chunks, and so the furthest that one follower can be ahead of another. */
 const WINDOW_CHUNKS = 32;

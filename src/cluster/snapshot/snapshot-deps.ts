@@ -1,18 +1,18 @@
 /** The parts of a shard that its snapshots use. */
 
-import type { FullVolume } from '../../disk/full-volume.js';
-import type { ShardId } from '../../engine/router.js';
-import type { Raft } from '../../raft/raft.js';
-import type { EntryId, LogIndex, MemberId } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { Failure, Fault } from '../protocol.js';
-import type { ShardHooks } from '../shard/hooks.js';
-import type { LogStorage } from '../shard/log-storage.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import type { StateMachine } from '../shard/state-machine.js';
-import type { ShardTransport } from '../transport.js';
-import type { LogBudget } from './log-budget.js';
-import type { SnapshotState, SnapshotStore } from './snapshot-store.js';
+import type { FullVolume } from '../../disk/full-volume.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { Raft } from '../../raft/raft.ts';
+import type { EntryId, LogIndex, MemberId } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { Failure, Fault } from '../protocol.ts';
+import type { ShardHooks } from '../shard/hooks.ts';
+import type { LogStorage } from '../shard/log-storage.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import type { StateMachine } from '../shard/state-machine.ts';
+import type { ShardTransport } from '../transport.ts';
+import type { LogBudget } from './log-budget.ts';
+import type { SnapshotState, SnapshotStore } from './snapshot-store.ts';
 
 /** What snapshots need from the driver of the shard. */
 export interface SnapshotsDriver

@@ -3,12 +3,12 @@
  * snapshot is loaded, but heartbeats and votes continue.
  */
 
-import { isBug, logBug, rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { SHORTAGE_RETRY_MS, shortageOf } from '../../base/shortage.js';
-import { delay } from '../../base/wait.js';
-import type { SnapshotFile } from '../../disk/snapshot-files.js';
+import { isBug, logBug, rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { SHORTAGE_RETRY_MS, shortageOf } from '../../base/shortage.ts';
+import { delay } from '../../base/wait.ts';
+import type { SnapshotFile } from '../../disk/snapshot-files.ts';
 import {
   encodeSnapshotAck,
   encodeSnapshotRefusal,
@@ -16,17 +16,17 @@ import {
   type SnapshotAck,
   type SnapshotChunk,
   type SnapshotOffer,
-} from '../../net/codec/snapshot-codec.js';
-import type { EntryId, MemberId } from '../../raft/types.js';
-import { ProgressWatch, type Work } from '../../status/progress.js';
-import { LOST_COMMIT } from '../comparison.js';
-import { failureOf } from '../failure.js';
-import { KEYS_DROPPED } from '../protocol.js';
-import { createDraft, type Draft, findSharedFile, sharedDraft } from './draft.js';
-import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
-import type { SnapshotsDeps } from './snapshot-deps.js';
-import { CHUNK_BYTES } from './snapshot-source.js';
-import type { SnapshotState } from './snapshot-store.js';
+} from '../../net/codec/snapshot-codec.ts';
+import type { EntryId, MemberId } from '../../raft/types.ts';
+import { ProgressWatch, type Work } from '../../status/progress.ts';
+import { LOST_COMMIT } from '../comparison.ts';
+import { failureOf } from '../failure.ts';
+import { KEYS_DROPPED } from '../protocol.ts';
+import { createDraft, type Draft, findSharedFile, sharedDraft } from './draft.ts';
+import { ACK_TIMEOUT_MS } from './outgoing-transfer.ts';
+import type { SnapshotsDeps } from './snapshot-deps.ts';
+import { CHUNK_BYTES } from './snapshot-source.ts';
+import type { SnapshotState } from './snapshot-store.ts';
 
 /** The flow-control window: how many bytes the leader may send beyond those the follower has written. */
 const CREDIT_BYTES = 16 * CHUNK_BYTES;

@@ -1,7 +1,7 @@
 /** The source from which a leader reads a snapshot to send it. */
-import { codeOf } from '../../base/kinds.js';
-import type { EntryId } from '../../raft/types.js';
-import type { OpenFile, SnapshotIo } from '../shard/platform.js';
+import { codeOf } from '../../base/kinds.ts';
+import type { EntryId } from '../../raft/types.ts';
+import type { OpenFile, SnapshotIo } from '../shard/platform.ts';
 
 /** Maximum size of a chunk (rule S4). */
 export const CHUNK_BYTES = 256 * 1024;

@@ -1,5 +1,5 @@
-import type { SnapshotCounts } from '../../status/status.js';
-import type { Clock } from '../clock.js';
+import type { SnapshotCounts } from '../../status/status.ts';
+import type { Clock } from '../clock.ts';
 
 /** The number and duration of a shard's snapshots, and how many have failed since the last success. */
 export class SnapshotStatistics {

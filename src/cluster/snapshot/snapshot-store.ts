@@ -1,21 +1,21 @@
 /** Encodes and stores one shard's snapshots: their AUX fields, and their files in the data directory. */
 import { dirname } from 'node:path';
-import { HoldfastError } from '../../base/errors.js';
-import { boolean, number, objectOf, type Shape } from '../../base/json-shape.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { retryDuringShortage } from '../../base/shortage.js';
-import { damaged, freeBytesOf } from '../../disk/durable-file.js';
-import { SnapshotFiles, stampAsIntact } from '../../disk/snapshot-files.js';
-import type { NativeSnapshot } from '../../native/addon.js';
-import { inspect } from '../../native/inspection.js';
-import { CONFIGURATION } from '../../net/configuration-shapes.js';
-import type { Configuration } from '../../raft/configuration.js';
-import type { EntryId } from '../../raft/types.js';
-import { takeSnapshot, type Watched } from '../../rdb/index.js';
-import type { SnapshotIo } from '../shard/platform.js';
-import type { MachineState } from '../shard/state-machine.js';
-import { DROPPED_FIELD, MEMBERS_FIELD, parseField, TERM_STARTS, TERMS_FIELD } from '../snapshot-fields.js';
-import type { TakenSnapshot } from './shared-stream.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { boolean, number, objectOf, type Shape } from '../../base/json-shape.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { retryDuringShortage } from '../../base/shortage.ts';
+import { damaged, freeBytesOf } from '../../disk/durable-file.ts';
+import { SnapshotFiles, stampAsIntact } from '../../disk/snapshot-files.ts';
+import type { NativeSnapshot } from '../../native/addon.ts';
+import { inspect } from '../../native/inspection.ts';
+import { CONFIGURATION } from '../../net/configuration-shapes.ts';
+import type { Configuration } from '../../raft/configuration.ts';
+import type { EntryId } from '../../raft/types.ts';
+import { takeSnapshot, type Watched } from '../../rdb/index.ts';
+import type { SnapshotIo } from '../shard/platform.ts';
+import type { MachineState } from '../shard/state-machine.ts';
+import { DROPPED_FIELD, MEMBERS_FIELD, parseField, TERM_STARTS, TERMS_FIELD } from '../snapshot-fields.ts';
+import type { TakenSnapshot } from './shared-stream.ts';
 
 /** Callers retry every few milliseconds, so these attempts outlast a read-only script with the default limits. */
 const REFUSALS_MAX = 5_000;

@@ -4,13 +4,13 @@
  * and sessions in AUX fields (rules S1 to S9, X5).
  */
 
-import { attempt, isBug, logBug } from '../../base/bugs.js';
-import { storeClosed } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { shortageOf } from '../../base/shortage.js';
-import { delay, within } from '../../base/wait.js';
-import { MovedError } from '../../disk/durable-file.js';
-import { FrameKind } from '../../net/codec/frame.js';
+import { attempt, isBug, logBug } from '../../base/bugs.ts';
+import { storeClosed } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { shortageOf } from '../../base/shortage.ts';
+import { delay, within } from '../../base/wait.ts';
+import { MovedError } from '../../disk/durable-file.ts';
+import { FrameKind } from '../../net/codec/frame.ts';
 import {
   decodeSnapshotAck,
   decodeSnapshotChunk,
@@ -20,23 +20,23 @@ import {
   encodeSnapshotRefusal,
   NO_TRANSFER,
   type SnapshotAck,
-} from '../../net/codec/snapshot-codec.js';
-import type { EntryId, LogIndex, MemberId, Term } from '../../raft/types.js';
-import type { Watched } from '../../rdb/index.js';
-import type { Work } from '../../status/progress.js';
-import { SnapshotHealth } from '../damage/snapshot-health.js';
-import { failureOf } from '../failure.js';
-import { isCloseBehind } from '../followers.js';
-import { indexForStandbys, lagBytes } from '../shard/compaction.js';
-import { ApplyPause, RECEIVE_MS_MAX } from './apply-pause.js';
-import type { LogUsage } from './log-budget.js';
-import { ACK_TIMEOUT_MS, LOAD_BYTES_PER_MS, OutgoingTransfer } from './outgoing-transfer.js';
-import { indexBeforeWork, loadMs } from './replay-cost.js';
-import { describeApplied, isClosingWithoutDir, logExceedsData, type SnapshotsDeps } from './snapshot-deps.js';
-import { SnapshotReceiver } from './snapshot-receiver.js';
-import { openFileSource, type SnapshotSource } from './snapshot-source.js';
-import { SnapshotStatistics } from './snapshot-statistics.js';
-import { StreamQueue } from './stream-queue.js';
+} from '../../net/codec/snapshot-codec.ts';
+import type { EntryId, LogIndex, MemberId, Term } from '../../raft/types.ts';
+import type { Watched } from '../../rdb/index.ts';
+import type { Work } from '../../status/progress.ts';
+import { SnapshotHealth } from '../damage/snapshot-health.ts';
+import { failureOf } from '../failure.ts';
+import { isCloseBehind } from '../followers.ts';
+import { indexForStandbys, lagBytes } from '../shard/compaction.ts';
+import { ApplyPause, RECEIVE_MS_MAX } from './apply-pause.ts';
+import type { LogUsage } from './log-budget.ts';
+import { ACK_TIMEOUT_MS, LOAD_BYTES_PER_MS, OutgoingTransfer } from './outgoing-transfer.ts';
+import { indexBeforeWork, loadMs } from './replay-cost.ts';
+import { describeApplied, isClosingWithoutDir, logExceedsData, type SnapshotsDeps } from './snapshot-deps.ts';
+import { SnapshotReceiver } from './snapshot-receiver.ts';
+import { openFileSource, type SnapshotSource } from './snapshot-source.ts';
+import { SnapshotStatistics } from './snapshot-statistics.ts';
+import { StreamQueue } from './stream-queue.ts';
 
 /** The backoff after a failed snapshot, for example on a full disk. */
 const RETRY_MS = 10_000;

@@ -1,11 +1,11 @@
-import { delay } from '../../base/wait.js';
-import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
-import { ApplyPause } from './apply-pause.js';
-import type { OutgoingTransfer } from './outgoing-transfer.js';
-import { PATIENCE_MS, POLL_MS, SharedStream } from './shared-stream.js';
-import { describeApplied, isClosingWithoutDir, type SnapshotsDeps } from './snapshot-deps.js';
-import type { SnapshotSource } from './snapshot-source.js';
-import type { SnapshotStatistics } from './snapshot-statistics.js';
+import { delay } from '../../base/wait.ts';
+import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.ts';
+import { ApplyPause } from './apply-pause.ts';
+import type { OutgoingTransfer } from './outgoing-transfer.ts';
+import { PATIENCE_MS, POLL_MS, SharedStream } from './shared-stream.ts';
+import { describeApplied, isClosingWithoutDir, type SnapshotsDeps } from './snapshot-deps.ts';
+import type { SnapshotSource } from './snapshot-source.ts';
+import type { SnapshotStatistics } from './snapshot-statistics.ts';
 
 /** The backoff for a follower after the log was compacted past the snapshot it was receiving. */
 const BACK_OFF_MS = 10_000;

@@ -1,11 +1,11 @@
-import { Waiters } from '../../base/wait.js';
-import type { ShardId } from '../../engine/router.js';
-import { native } from '../../native/addon.js';
-import { decodeHints, encodeHints, type HintMessage } from '../../net/codec/hint-codec.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Work } from '../../status/progress.js';
-import type { DriverStatus, WorkerSetup } from '../protocol.js';
-import type { Network } from '../transport.js';
+import { Waiters } from '../../base/wait.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { native } from '../../native/addon.ts';
+import { decodeHints, encodeHints, type HintMessage } from '../../net/codec/hint-codec.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { Work } from '../../status/progress.ts';
+import type { DriverStatus, WorkerSetup } from '../protocol.ts';
+import type { Network } from '../transport.ts';
 
 /** Hints are dropped while a connection has this many bytes queued, so that they cannot crowd out the log. */
 const QUEUED_BYTES_MAX = 1024 * 1024;

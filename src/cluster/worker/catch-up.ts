@@ -1,10 +1,10 @@
 /** Keeps `open()` waiting while this process applies the writes that arrived during its start (rule C13). */
 
-import { delay } from '../../base/wait.js';
-import type { ShardId } from '../../engine/router.js';
-import type { LogIndex, Milliseconds } from '../../raft/types.js';
-import { ProgressWatch, type Work } from '../../status/progress.js';
-import type { Clock } from '../clock.js';
+import { delay } from '../../base/wait.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { LogIndex, Milliseconds } from '../../raft/types.ts';
+import { ProgressWatch, type Work } from '../../status/progress.ts';
+import type { Clock } from '../clock.ts';
 
 const POLL_MS = 10;
 /** A backlog that is applied within this time is short enough for a call to wait for. */

@@ -1,6 +1,6 @@
-import { limits } from '../../base/limits.js';
-import type { DiskThreadOptions } from '../../disk/disk-thread.js';
-import type { PostFromShard, WorkerSetup } from '../protocol.js';
+import { limits } from '../../base/limits.ts';
+import type { DiskThreadOptions } from '../../disk/disk-thread.ts';
+import type { PostFromShard, WorkerSetup } from '../protocol.ts';
 
 /** Returns the options of the disk thread. They stay the same when the directory lock changes hands. */
 export function diskOptionsOf(

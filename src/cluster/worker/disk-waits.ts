@@ -1,11 +1,11 @@
-import type { DiskThread } from '../../disk/disk-thread.js';
-import type { ShardId } from '../../engine/router.js';
-import { electorateOf, quorumOf } from '../../raft/configuration.js';
-import type { Debug, MemberId } from '../../raft/types.js';
-import { type DiskWait, describeDiskWait, diskWaitCause, diskWaitOf } from '../../status/disk-stall.js';
-import type { PostFromShard } from '../protocol.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import type { Network } from '../transport.js';
+import type { DiskThread } from '../../disk/disk-thread.ts';
+import type { ShardId } from '../../engine/router.ts';
+import { electorateOf, quorumOf } from '../../raft/configuration.ts';
+import type { Debug, MemberId } from '../../raft/types.ts';
+import { type DiskWait, describeDiskWait, diskWaitCause, diskWaitOf } from '../../status/disk-stall.ts';
+import type { PostFromShard } from '../protocol.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import type { Network } from '../transport.ts';
 
 interface DiskWaitsDeps {
   readonly dir: string | undefined;

@@ -1,21 +1,21 @@
 import { isDeepStrictEqual } from 'node:util';
-import { HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import type { BootstrapRecord } from '../../disk/identity.js';
-import { FrameKind } from '../../net/codec/frame.js';
-import { encodeJson } from '../../net/codec/json-body.js';
-import type { Member } from '../../raft/configuration.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { peerListOf } from '../discovery/index.js';
-import { caughtUpByMs, listingOf } from '../members/listing.js';
-import { Evidence, type Relation } from '../members/own-cluster.js';
-import type { ListWait } from '../protocol.js';
-import { RollCall, type RollCallWait } from '../roll-call/roll-call.js';
-import { describeWait } from '../roll-call/wait-text.js';
-import type { ConnectedPeer, Listing } from '../transport.js';
-import type { PeerNetwork } from './peer-network.js';
-import type { Run } from './run.js';
-import { refusesForwarding } from './sockets.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import { FrameKind } from '../../net/codec/frame.ts';
+import { encodeJson } from '../../net/codec/json-body.ts';
+import type { Member } from '../../raft/configuration.ts';
+import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import type { peerListOf } from '../discovery/index.ts';
+import { caughtUpByMs, listingOf } from '../members/listing.ts';
+import { Evidence, type Relation } from '../members/own-cluster.ts';
+import type { ListWait } from '../protocol.ts';
+import { RollCall, type RollCallWait } from '../roll-call/roll-call.ts';
+import { describeWait } from '../roll-call/wait-text.ts';
+import type { ConnectedPeer, Listing } from '../transport.ts';
+import type { PeerNetwork } from './peer-network.ts';
+import type { Run } from './run.ts';
+import { refusesForwarding } from './sockets.ts';
 
 /**
  * How long resolving the peer list must keep failing before the application is warned, so one lost query is ignored.

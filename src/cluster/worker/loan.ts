@@ -1,9 +1,9 @@
 /** The shard worker's side of the loan (rules G11 and G12). `native/src/log/loan.rs` is the other side. */
 
-import type { NativeLogs } from '../../native/addon-log.js';
-import type { Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { Alarm } from '../shard/alarm.js';
+import type { NativeLogs } from '../../native/addon-log.ts';
+import type { Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { Alarm } from '../shard/alarm.ts';
 
 /** The longest loan. It equals the interval of maintenance under traffic, so a loan needs no timer of its own. */
 const LOAN_MS_MAX = 100;

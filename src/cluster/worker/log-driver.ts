@@ -4,13 +4,13 @@
  * driver has asked for one. With a disk thread and no frames to send, the logs are lent while this thread sleeps.
  */
 
-import type { ShardId } from '../../engine/router.js';
-import type { NativeLogs } from '../../native/addon-log.js';
-import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import type { Network } from '../transport.js';
-import { Loan, type LoanDeps } from './loan.js';
+import type { ShardId } from '../../engine/router.ts';
+import type { NativeLogs } from '../../native/addon-log.ts';
+import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import type { Network } from '../transport.ts';
+import { Loan, type LoanDeps } from './loan.ts';
 
 /** The time budget per event loop iteration, so that a log replay does not delay heartbeats or votes (rule G4). */
 const TURN_MS = 10;

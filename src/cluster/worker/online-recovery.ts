@@ -3,16 +3,16 @@
  * 2.17). This is the online counterpart of `recover.ts`, which works on a stopped peer's directory.
  */
 
-import { HoldfastError } from '../../base/errors.js';
-import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.js';
-import { revisionOf, withOnlyVoter } from '../../raft/configuration.js';
-import { hasQuorum } from '../../raft/quorum.js';
-import type { MemberId } from '../../raft/types.js';
-import { stalenessOf } from '../freshness.js';
-import { newId, recoveredBootstrap } from '../members/bootstrap.js';
-import { READING_ARCHIVE } from '../members/member-changes.js';
-import type { DriverStatus } from '../protocol.js';
-import type { Run } from './run.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.ts';
+import { revisionOf, withOnlyVoter } from '../../raft/configuration.ts';
+import { hasQuorum } from '../../raft/quorum.ts';
+import type { MemberId } from '../../raft/types.ts';
+import { stalenessOf } from '../freshness.ts';
+import { newId, recoveredBootstrap } from '../members/bootstrap.ts';
+import { READING_ARCHIVE } from '../members/member-changes.ts';
+import type { DriverStatus } from '../protocol.ts';
+import type { Run } from './run.ts';
 
 /**
  * Whether all shards have a quorum. Being connected to a quorum of the voters is enough, because a shard that is merely

@@ -1,15 +1,15 @@
 /** The shard worker's half of a peer. `Peer` in `app/peer.ts` decides on each step of the lifecycle, and this class executes it. */
 
 import type { MessagePort } from 'node:worker_threads';
-import { isBug } from '../../base/bugs.js';
-import { HoldfastError, storeClosed, toHoldfastError } from '../../base/errors.js';
-import { type Deferred, deferred } from '../../base/wait.js';
-import { type LinkMessage, ThreadLink } from '../../native/thread-link.js';
-import { closePreloadedArchive, preloadArchive } from '../archive/thread.js';
-import type { Caller, Callers } from '../callers.js';
-import { RescueWriter } from '../damage/rescue-writer.js';
-import { failureOf } from '../failure.js';
-import { type JoinAndLeaveDeps, leave, waitUntilJoined } from '../members/join-and-leave.js';
+import { isBug } from '../../base/bugs.ts';
+import { HoldfastError, storeClosed, toHoldfastError } from '../../base/errors.ts';
+import { type Deferred, deferred } from '../../base/wait.ts';
+import { type LinkMessage, ThreadLink } from '../../native/thread-link.ts';
+import { closePreloadedArchive, preloadArchive } from '../archive/thread.ts';
+import type { Caller, Callers } from '../callers.ts';
+import { RescueWriter } from '../damage/rescue-writer.ts';
+import { failureOf } from '../failure.ts';
+import { type JoinAndLeaveDeps, leave, waitUntilJoined } from '../members/join-and-leave.ts';
 import type {
   ApplicationCalls,
   DriverStatus,
@@ -18,12 +18,12 @@ import type {
   UnsafeClose,
   WorkerCalls,
   WorkerSetup,
-} from '../protocol.js';
-import { type Prepared, preparePromotion } from '../sharing/prepare-promotion.js';
-import { catchUp } from './catch-up.js';
-import type { WorkerPlatform } from './platform.js';
-import { replicationModeOf } from './replication-mode.js';
-import { type ProcessState, Run } from './run.js';
+} from '../protocol.ts';
+import { type Prepared, preparePromotion } from '../sharing/prepare-promotion.ts';
+import { catchUp } from './catch-up.ts';
+import type { WorkerPlatform } from './platform.ts';
+import { replicationModeOf } from './replication-mode.ts';
+import { type ProcessState, Run } from './run.ts';
 
 /** In a handover: the timeout for the leadership transfers, and again for the final backup upload. */
 const HAND_OVER_STEP_MS = 2_000;

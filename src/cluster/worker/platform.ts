@@ -1,17 +1,17 @@
-import { Identity } from '../../disk/identity.js';
-import { checkCanListen } from '../../net/address-in-use.js';
-import { Link, type LinkOptions } from '../../net/link.js';
-import type { WorkerSettings } from '../../options/open.js';
-import { prefixed, processDebug } from '../debug.js';
-import { peerListOf } from '../discovery/index.js';
-import { newId } from '../members/bootstrap.js';
-import { ServedTime } from '../members/served-time.js';
-import { partialModePlatform } from '../partial/worker/partial-machine.js';
-import type { WorkerSetup } from '../protocol.js';
-import { type Platform, processPlatform } from '../shard/platform.js';
-import { directorySocketOf } from '../sharing/directory-socket.js';
-import { identityOptionsOf } from '../sharing/settings.js';
-import { SubscriberCounts } from './subscriber-counts.js';
+import { Identity } from '../../disk/identity.ts';
+import { checkCanListen } from '../../net/address-in-use.ts';
+import { Link, type LinkOptions } from '../../net/link.ts';
+import type { WorkerSettings } from '../../options/open.ts';
+import { prefixed, processDebug } from '../debug.ts';
+import { peerListOf } from '../discovery/index.ts';
+import { newId } from '../members/bootstrap.ts';
+import { ServedTime } from '../members/served-time.ts';
+import { partialModePlatform } from '../partial/worker/partial-machine.ts';
+import type { WorkerSetup } from '../protocol.ts';
+import { type Platform, processPlatform } from '../shard/platform.ts';
+import { directorySocketOf } from '../sharing/directory-socket.ts';
+import { identityOptionsOf } from '../sharing/settings.ts';
+import { SubscriberCounts } from './subscriber-counts.ts';
 
 /** The connections of one process. */
 export type PeerLinks = Omit<Link, 'address' | 'isUp'>;

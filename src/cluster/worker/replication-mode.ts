@@ -1,13 +1,13 @@
-import type { BootstrapRecord } from '../../disk/identity.js';
-import type { WorkerSettings } from '../../options/open.js';
-import type { Configuration } from '../../raft/configuration.js';
-import { Callers } from '../callers.js';
-import type { VoteRules } from '../members/join-and-leave.js';
-import { Membership } from '../members/membership.js';
-import { partialModeLayout } from '../partial/worker/partial-worker.js';
-import type { WorkerEvent } from '../protocol.js';
-import { recoverSurvivor } from './online-recovery.js';
-import type { Run } from './run.js';
+import type { BootstrapRecord } from '../../disk/identity.ts';
+import type { WorkerSettings } from '../../options/open.ts';
+import type { Configuration } from '../../raft/configuration.ts';
+import { Callers } from '../callers.ts';
+import type { VoteRules } from '../members/join-and-leave.ts';
+import { Membership } from '../members/membership.ts';
+import { partialModeLayout } from '../partial/worker/partial-worker.ts';
+import type { WorkerEvent } from '../protocol.ts';
+import { recoverSurvivor } from './online-recovery.ts';
+import type { Run } from './run.ts';
 
 /** The parts that differ between full and partial replication. */
 export interface ReplicationMode {

@@ -1,27 +1,27 @@
 import { isDeepStrictEqual } from 'node:util';
-import { digestOf } from '../../base/digest.js';
-import { queueMicrotask } from '../../base/timers.js';
-import { KnownDirectory } from '../../disk/durable-file.js';
-import { type BootstrapRecord, Identity } from '../../disk/identity.js';
-import type { SiblingRequest } from '../../engine/engine.js';
-import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.js';
-import { native } from '../../native/addon.js';
-import { retryWhileInUse } from '../../net/address-in-use.js';
-import type { WorkerSettings } from '../../options/open.js';
+import { digestOf } from '../../base/digest.ts';
+import { queueMicrotask } from '../../base/timers.ts';
+import { KnownDirectory } from '../../disk/durable-file.ts';
+import { type BootstrapRecord, Identity } from '../../disk/identity.ts';
+import type { SiblingRequest } from '../../engine/engine.ts';
+import type { LeaderlessRequest, MemberReply } from '../../engine/member-requests.ts';
+import { native } from '../../native/addon.ts';
+import { retryWhileInUse } from '../../net/address-in-use.ts';
+import type { WorkerSettings } from '../../options/open.ts';
 import {
   type Configuration,
   type Member,
   memberIdOf,
   memberOf,
   versionOf,
-} from '../../raft/configuration.js';
-import { invariant } from '../../raft/invariant.js';
-import type { Debug } from '../../raft/types.js';
-import type { StoreEvents } from '../../status/events.js';
-import type { RescueSource } from '../damage/rescue-writer.js';
-import { failureOf } from '../failure.js';
-import { bootstrapOf, checkTimers } from '../members/bootstrap.js';
-import type { Membership, MembershipRun } from '../members/membership.js';
+} from '../../raft/configuration.ts';
+import { invariant } from '../../raft/invariant.ts';
+import type { Debug } from '../../raft/types.ts';
+import type { StoreEvents } from '../../status/events.ts';
+import type { RescueSource } from '../damage/rescue-writer.ts';
+import { failureOf } from '../failure.ts';
+import { bootstrapOf, checkTimers } from '../members/bootstrap.ts';
+import type { Membership, MembershipRun } from '../members/membership.ts';
 import type {
   Bootstrapped,
   Failure,
@@ -30,15 +30,15 @@ import type {
   PostFromShard,
   WorkerEvent,
   WorkerSetup,
-} from '../protocol.js';
-import type { KeptShard } from '../sharing/promotion.js';
-import { lastFeedRead } from '../snapshot/feed-use.js';
-import { SnapshotStore } from '../snapshot/snapshot-store.js';
-import { PeerNetwork } from './peer-network.js';
-import type { WorkerPlatform } from './platform.js';
-import type { ReplicationMode } from './replication-mode.js';
-import { ShardSet, type Suspended } from './shard-set.js';
-import { syncsFirst } from './shard-status.js';
+} from '../protocol.ts';
+import type { KeptShard } from '../sharing/promotion.ts';
+import { lastFeedRead } from '../snapshot/feed-use.ts';
+import { SnapshotStore } from '../snapshot/snapshot-store.ts';
+import { PeerNetwork } from './peer-network.ts';
+import type { WorkerPlatform } from './platform.ts';
+import type { ReplicationMode } from './replication-mode.ts';
+import { ShardSet, type Suspended } from './shard-set.ts';
+import { syncsFirst } from './shard-status.ts';
 
 /**
  * How long a process listens before it bootstraps a cluster (rules L7, C16). If an existing cluster lists the process,

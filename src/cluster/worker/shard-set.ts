@@ -3,30 +3,30 @@
  * application and from peers to them.
  */
 
-import { HoldfastError, protocolError } from '../../base/errors.js';
-import { codeOf } from '../../base/kinds.js';
-import { delay } from '../../base/wait.js';
-import type { DiskThread } from '../../disk/disk-thread.js';
-import type { SettledTerms } from '../../disk/identity.js';
-import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import type { ShardId } from '../../engine/router.js';
-import type { NativeLaneSocket } from '../../native/addon-log.js';
-import { FrameKind } from '../../net/codec/frame.js';
-import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.js';
-import { type Configuration, electorateOf } from '../../raft/configuration.js';
-import { InvariantError } from '../../raft/invariant.js';
-import type { MemberId, Message } from '../../raft/types.js';
-import { diskStallOf } from '../../status/disk-stall.js';
-import type { Work } from '../../status/progress.js';
-import { Backups } from '../backup/backups.js';
-import { decodeDigestReport } from '../comparison.js';
-import { advanceReplacements, damageOf } from '../damage/replacement.js';
-import { isDamage } from '../damage/rescue.js';
-import { failureOf } from '../failure.js';
-import { transfereeOf } from '../followers.js';
-import { LeaderReports } from '../leader-reports.js';
-import { firstLedBy } from '../members/bootstrap.js';
-import { diagnoseSilentActive } from '../members/remedy.js';
+import { HoldfastError, protocolError } from '../../base/errors.ts';
+import { codeOf } from '../../base/kinds.ts';
+import { delay } from '../../base/wait.ts';
+import type { DiskThread } from '../../disk/disk-thread.ts';
+import type { SettledTerms } from '../../disk/identity.ts';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.ts';
+import type { ShardId } from '../../engine/router.ts';
+import type { NativeLaneSocket } from '../../native/addon-log.ts';
+import { FrameKind } from '../../net/codec/frame.ts';
+import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.ts';
+import { type Configuration, electorateOf } from '../../raft/configuration.ts';
+import { InvariantError } from '../../raft/invariant.ts';
+import type { MemberId, Message } from '../../raft/types.ts';
+import { diskStallOf } from '../../status/disk-stall.ts';
+import type { Work } from '../../status/progress.ts';
+import { Backups } from '../backup/backups.ts';
+import { decodeDigestReport } from '../comparison.ts';
+import { advanceReplacements, damageOf } from '../damage/replacement.ts';
+import { isDamage } from '../damage/rescue.ts';
+import { failureOf } from '../failure.ts';
+import { transfereeOf } from '../followers.ts';
+import { LeaderReports } from '../leader-reports.ts';
+import { firstLedBy } from '../members/bootstrap.ts';
+import { diagnoseSilentActive } from '../members/remedy.ts';
 import type {
   Bootstrapped,
   DriverStatus,
@@ -39,23 +39,23 @@ import type {
   ShardReport,
   ToShard,
   WorkerSetup,
-} from '../protocol.js';
-import type { RollCallShard } from '../roll-call/roll-call.js';
-import { Alarm } from '../shard/alarm.js';
-import type { Platform } from '../shard/platform.js';
-import type { ReplicatedLog } from '../shard/replicated-log.js';
-import type { ShardDriver } from '../shard/shard-driver.js';
-import { CommitPages, type PageOffer } from '../sharing/commit-pages.js';
-import { Lanes } from '../sharing/lanes.js';
-import type { KeptShard } from '../sharing/promotion.js';
-import { LogBudget } from '../snapshot/log-budget.js';
-import type { Network } from '../transport.js';
-import type { Backlog } from './catch-up.js';
-import { diskOptionsOf } from './disk-options.js';
-import { DiskWaits } from './disk-waits.js';
-import { LogDriver } from './log-driver.js';
-import { type OpenedShard, openShard } from './open-shard.js';
-import { replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.js';
+} from '../protocol.ts';
+import type { RollCallShard } from '../roll-call/roll-call.ts';
+import { Alarm } from '../shard/alarm.ts';
+import type { Platform } from '../shard/platform.ts';
+import type { ReplicatedLog } from '../shard/replicated-log.ts';
+import type { ShardDriver } from '../shard/shard-driver.ts';
+import { CommitPages, type PageOffer } from '../sharing/commit-pages.ts';
+import { Lanes } from '../sharing/lanes.ts';
+import type { KeptShard } from '../sharing/promotion.ts';
+import { LogBudget } from '../snapshot/log-budget.ts';
+import type { Network } from '../transport.ts';
+import type { Backlog } from './catch-up.ts';
+import { diskOptionsOf } from './disk-options.ts';
+import { DiskWaits } from './disk-waits.ts';
+import { LogDriver } from './log-driver.ts';
+import { type OpenedShard, openShard } from './open-shard.ts';
+import { replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.ts';
 
 /**
  * If `Clock.now` gains this much between two ticks on `Clock.awake`, which stops during sleep, the system was

@@ -1,10 +1,10 @@
 /** Fills in the public status of a shard. */
-import type { MemberId } from '../../raft/types.js';
-import type { Work } from '../../status/progress.js';
-import type { ShardStatus } from '../../status/status.js';
-import type { DriverStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.js';
-import { nameAmong, withoutStandbys } from '../store-status.js';
-import type { OpenedShard } from './open-shard.js';
+import type { MemberId } from '../../raft/types.ts';
+import type { Work } from '../../status/progress.ts';
+import type { ShardStatus } from '../../status/status.ts';
+import type { DriverStatus, PeerInfo, ShardReport, WorkerSetup } from '../protocol.ts';
+import { nameAmong, withoutStandbys } from '../store-status.ts';
+import type { OpenedShard } from './open-shard.ts';
 
 /** What the status of a shard needs from outside the shard. */
 interface Surroundings {

@@ -1,12 +1,12 @@
-import { protocolError } from '../../base/errors.js';
-import { delay } from '../../base/wait.js';
-import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.js';
-import { wakeUpSocket } from '../../native/wake-up-socket.js';
-import { beginFrame, endFrame, FrameKind, noShard } from '../../net/codec/frame.js';
-import type { MemberId } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { WorkerSetup } from '../protocol.js';
-import type { ConnectedPeer, Network } from '../transport.js';
+import { protocolError } from '../../base/errors.ts';
+import { delay } from '../../base/wait.ts';
+import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.ts';
+import { wakeUpSocket } from '../../native/wake-up-socket.ts';
+import { beginFrame, endFrame, FrameKind, noShard } from '../../net/codec/frame.ts';
+import type { MemberId } from '../../raft/types.ts';
+import type { Clock } from '../clock.ts';
+import type { WorkerSetup } from '../protocol.ts';
+import type { ConnectedPeer, Network } from '../transport.ts';
 
 const ID_BYTES = 16;
 const COUNT_HEADER_BYTES = 8;

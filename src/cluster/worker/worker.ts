@@ -1,9 +1,9 @@
 /** The entry point of the worker thread that runs all shards and the peer sockets. */
 
 import { parentPort, workerData } from 'node:worker_threads';
-import { listenForWakeUps } from '../../native/wake-up-socket.js';
-import { PeerWorker } from './peer-worker.js';
-import { workerPlatformOf } from './platform.js';
+import { listenForWakeUps } from '../../native/wake-up-socket.ts';
+import { PeerWorker } from './peer-worker.ts';
+import { workerPlatformOf } from './platform.ts';
 
 if (parentPort === null) throw new Error('this file is the entry point of a worker thread');
 const peer = new PeerWorker(workerData, parentPort, workerPlatformOf);

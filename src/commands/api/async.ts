@@ -1,36 +1,36 @@
 /** The client API with promises. */
 
-import { isBug } from '../../base/bugs.js';
-import { stopwatchMs } from '../../base/histogram.js';
-import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
-import { timeSlice } from '../../native/time-slice.js';
-import { valueRunner } from '../blocking/blocked-clients.js';
-import { failureOf } from '../call-error.js';
-import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
-import type { Definition } from '../definition.js';
-import type { AttemptRunner, Executor, Request } from '../executor.js';
+import { isBug } from '../../base/bugs.ts';
+import { stopwatchMs } from '../../base/histogram.ts';
+import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.ts';
+import { timeSlice } from '../../native/time-slice.ts';
+import { valueRunner } from '../blocking/blocked-clients.ts';
+import { failureOf } from '../call-error.ts';
+import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.ts';
+import type { Definition } from '../definition.ts';
+import type { AttemptRunner, Executor, Request } from '../executor.ts';
 import {
   type BlockingCommands,
   type BlockingDefinition,
   installBlocking,
   WAIT,
-} from '../families/blocking.js';
-import type { FieldValue } from '../families/hashes.js';
-import type { KeyScanOptions } from '../families/keys.js';
-import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
-import type { ScoredMember } from '../families/sorted-sets.js';
-import { type Commands, reads, writes } from '../families/table.js';
-import { COMPUTATIONS, Computations } from '../json/computations.js';
-import type { Parsed, StandardSchema } from '../json/schema.js';
-import { JsonValues } from '../json/values.js';
-import { checkNames } from '../options.js';
-import type { Async, Bulk } from '../variants.js';
-import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.js';
-import { Lock, type LockOptions } from './lock.js';
-import { METER, type Meter } from './meter.js';
-import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
-import { printAsSummary } from './summary.js';
-import { Transaction } from './transaction.js';
+} from '../families/blocking.ts';
+import type { FieldValue } from '../families/hashes.ts';
+import type { KeyScanOptions } from '../families/keys.ts';
+import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.ts';
+import type { ScoredMember } from '../families/sorted-sets.ts';
+import { type Commands, reads, writes } from '../families/table.ts';
+import { COMPUTATIONS, Computations } from '../json/computations.ts';
+import type { Parsed, StandardSchema } from '../json/schema.ts';
+import { JsonValues } from '../json/values.ts';
+import { checkNames } from '../options.ts';
+import type { Async, Bulk } from '../variants.ts';
+import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.ts';
+import { Lock, type LockOptions } from './lock.ts';
+import { METER, type Meter } from './meter.ts';
+import { type TransactionBody, type TransactionOptions, transact } from './optimistic.ts';
+import { printAsSummary } from './summary.ts';
+import { Transaction } from './transaction.ts';
 
 // `install` below adds the methods that the interface declares.
 export interface AsyncCommands<B extends Bulk> extends Commands<Async<B>>, BlockingCommands<B> {}

@@ -3,11 +3,11 @@
  * `EXEC`, which does not name the command that caused it.
  */
 
-import { HoldfastError } from '../../base/errors.js';
-import { native } from '../../native/addon.js';
-import { failureOf, subjectOf } from '../call-error.js';
-import type { Request } from '../executor.js';
-import { subcommandOf } from '../facts.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { native } from '../../native/addon.ts';
+import { failureOf, subjectOf } from '../call-error.ts';
+import type { Request } from '../executor.ts';
+import { subcommandOf } from '../facts.ts';
 
 /** Returns the rejection handler of a transaction. If a command was refused, its error names the first such command. */
 export function failureOfAll(requests: readonly Request[]): (error: unknown) => never {

@@ -6,21 +6,21 @@
  * now.
  */
 
-import { HoldfastError } from '../../base/errors.js';
-import { isBytes } from '../../base/kinds.js';
-import type { Argument, Bytes, NativeHandle } from '../../native/addon.js';
-import { answered } from '../../native/answered.js';
-import { listed, recorded, scored } from '../../native/elements.js';
-import type { ReadHandle } from '../../native/read-handle.js';
-import { timeSlice } from '../../native/time-slice.js';
-import * as check from '../arguments.js';
-import { failureOf } from '../call-error.js';
-import { encodeRequest, RUN } from '../client-api.js';
-import type { Definition } from '../definition.js';
-import { hashReads, hashWrites } from '../families/hashes.js';
-import { keyReads, keyWrites } from '../families/keys.js';
-import { listReads, listWrites } from '../families/lists.js';
-import { setReads, setWrites } from '../families/sets.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { isBytes } from '../../base/kinds.ts';
+import type { Argument, Bytes, NativeHandle } from '../../native/addon.ts';
+import { answered } from '../../native/answered.ts';
+import { listed, recorded, scored } from '../../native/elements.ts';
+import type { ReadHandle } from '../../native/read-handle.ts';
+import { timeSlice } from '../../native/time-slice.ts';
+import * as check from '../arguments.ts';
+import { failureOf } from '../call-error.ts';
+import { encodeRequest, RUN } from '../client-api.ts';
+import type { Definition } from '../definition.ts';
+import { hashReads, hashWrites } from '../families/hashes.ts';
+import { keyReads, keyWrites } from '../families/keys.ts';
+import { listReads, listWrites } from '../families/lists.ts';
+import { setReads, setWrites } from '../families/sets.ts';
 import {
   isScoredMember,
   type ScoreBound,
@@ -28,11 +28,11 @@ import {
   sortedSetReads,
   sortedSetWrites,
   type ZrangeOptions,
-} from '../families/sorted-sets.js';
-import { stringReads, stringWrites } from '../families/strings.js';
-import type { ReadCommands, WriteCommands } from '../families/table.js';
-import type { Bulk, Fields, Sync } from '../variants.js';
-import { isTraced, METER, type Meter } from './meter.js';
+} from '../families/sorted-sets.ts';
+import { stringReads, stringWrites } from '../families/strings.ts';
+import type { ReadCommands, WriteCommands } from '../families/table.ts';
+import type { Bulk, Fields, Sync } from '../variants.ts';
+import { isTraced, METER, type Meter } from './meter.ts';
 
 /** The native keyspace handle. A symbol, so that it is not part of the public API. */
 export const HANDLE = Symbol('handle');

@@ -1,14 +1,14 @@
 /** Locks with a time limit and a fencing token. They consist of ordinary keys and commands. */
 import { randomUUID } from 'node:crypto';
-import { backOff } from '../../base/backoff.js';
-import { HoldfastError } from '../../base/errors.js';
-import { performance } from '../../base/timers.js';
-import { type Argument, native, type ReplyValue } from '../../native/addon.js';
-import { count, positive } from '../arguments.js';
-import { failureOf } from '../call-error.js';
-import { requestOf } from '../client-api.js';
-import type { RequestRunner } from '../executor.js';
-import { checkNames, checkSignal } from '../options.js';
+import { backOff } from '../../base/backoff.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { performance } from '../../base/timers.ts';
+import { type Argument, native, type ReplyValue } from '../../native/addon.ts';
+import { count, positive } from '../arguments.ts';
+import { failureOf } from '../call-error.ts';
+import { requestOf } from '../client-api.ts';
+import type { RequestRunner } from '../executor.ts';
+import { checkNames, checkSignal } from '../options.ts';
 
 const WAIT_MS = 10_000;
 /** Number of counters for tokens. Names share them, so that a released lock leaves no key of its own. */

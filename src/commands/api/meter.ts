@@ -1,11 +1,11 @@
 /** Counts, times and traces the calls of a store's methods. */
 import { tracingChannel } from 'node:diagnostics_channel';
-import { HoldfastError } from '../../base/errors.js';
-import { addDuration, newDurations, stopwatchMs } from '../../base/histogram.js';
-import type { Argument } from '../../native/addon.js';
-import { timeSlice } from '../../native/time-slice.js';
-import { mayBlock } from '../blocking/blocking-request.js';
-import type { Executor, Request } from '../executor.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { addDuration, newDurations, stopwatchMs } from '../../base/histogram.ts';
+import type { Argument } from '../../native/addon.ts';
+import { timeSlice } from '../../native/time-slice.ts';
+import { mayBlock } from '../blocking/blocking-request.ts';
+import type { Executor, Request } from '../executor.ts';
 
 /** A command is sampled while its calls follow each other faster than this. The clock costs as much as a read. */
 const FREQUENT_MS = 0.02;

@@ -1,10 +1,10 @@
 /** The synchronous reads of a store, for its metrics and its errors. */
-import { HoldfastError } from '../../base/errors.js';
-import type { Argument, Bytes } from '../../native/addon.js';
-import { failureOf } from '../call-error.js';
-import { argvOf, requestOf } from '../client-api.js';
-import { reads } from '../families/table.js';
-import { METER, type Meter } from './meter.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { Argument, Bytes } from '../../native/addon.ts';
+import { failureOf } from '../call-error.ts';
+import { argvOf, requestOf } from '../client-api.ts';
+import { reads } from '../families/table.ts';
+import { METER, type Meter } from './meter.ts';
 
 /**
  * Overrides the inherited synchronous reads of `prototype`. The new methods record their calls, and add the command and

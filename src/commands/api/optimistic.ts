@@ -1,20 +1,20 @@
 /** Optimistic transactions: a function reads and writes, and runs again if a key that it has read changes. */
 
-import { backOff } from '../../base/backoff.js';
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { native, type ReplyValue } from '../../native/addon.js';
-import { keyId, positive } from '../arguments.js';
-import { failureOf } from '../call-error.js';
-import { encodeRequest, install, RUN } from '../client-api.js';
-import type { Definition } from '../definition.js';
-import { copyArgv, type Request, type RequestRunner, type Watch } from '../executor.js';
-import { type ReadCommands, reads, type WriteCommands, writes } from '../families/table.js';
-import { checkNames, checkSignal } from '../options.js';
-import type { Async, Bulk, Deferred } from '../variants.js';
-import { failureOfAll } from './discarded.js';
-import { checkReplies } from './transaction.js';
-import { StoredWatch } from './watch.js';
+import { backOff } from '../../base/backoff.ts';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { native, type ReplyValue } from '../../native/addon.ts';
+import { keyId, positive } from '../arguments.ts';
+import { failureOf } from '../call-error.ts';
+import { encodeRequest, install, RUN } from '../client-api.ts';
+import type { Definition } from '../definition.ts';
+import { copyArgv, type Request, type RequestRunner, type Watch } from '../executor.ts';
+import { type ReadCommands, reads, type WriteCommands, writes } from '../families/table.ts';
+import { checkNames, checkSignal } from '../options.ts';
+import type { Async, Bulk, Deferred } from '../variants.ts';
+import { failureOfAll } from './discarded.ts';
+import { checkReplies } from './transaction.ts';
+import { StoredWatch } from './watch.ts';
 
 const ATTEMPTS = 100;
 

@@ -1,32 +1,32 @@
 /** The synchronous client API: methods call a native keyspace handle. */
 
-import type { HoldfastError } from '../../base/errors.js';
-import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
-import { answered } from '../../native/answered.js';
-import type { ReadHandle } from '../../native/read-handle.js';
-import { bytes } from '../arguments.js';
-import { type BlockedClients, valueRunner } from '../blocking/blocked-clients.js';
-import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
-import type { Definition } from '../definition.js';
-import type { Request, RequestRunner } from '../executor.js';
+import type { HoldfastError } from '../../base/errors.ts';
+import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.ts';
+import { answered } from '../../native/answered.ts';
+import type { ReadHandle } from '../../native/read-handle.ts';
+import { bytes } from '../arguments.ts';
+import { type BlockedClients, valueRunner } from '../blocking/blocked-clients.ts';
+import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.ts';
+import type { Definition } from '../definition.ts';
+import type { Request, RequestRunner } from '../executor.ts';
 import {
   type BlockingCommands,
   type BlockingDefinition,
   installBlocking,
   WAIT,
-} from '../families/blocking.js';
-import type { FieldValue } from '../families/hashes.js';
-import type { KeyScanOptions } from '../families/keys.js';
-import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
-import type { ScoredMember } from '../families/sorted-sets.js';
-import { type ReadCommands, reads, type WriteCommands, writes } from '../families/table.js';
-import { checkNames } from '../options.js';
-import type { Bulk, Sync } from '../variants.js';
-import { type FastPathApi, fastReads, fastWrites, HANDLE, REFUSE } from './fast-path.js';
-import { Lock, type LockOptions } from './lock.js';
-import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
-import { printAsSummary } from './summary.js';
-import { Transaction } from './transaction.js';
+} from '../families/blocking.ts';
+import type { FieldValue } from '../families/hashes.ts';
+import type { KeyScanOptions } from '../families/keys.ts';
+import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.ts';
+import type { ScoredMember } from '../families/sorted-sets.ts';
+import { type ReadCommands, reads, type WriteCommands, writes } from '../families/table.ts';
+import { checkNames } from '../options.ts';
+import type { Bulk, Sync } from '../variants.ts';
+import { type FastPathApi, fastReads, fastWrites, HANDLE, REFUSE } from './fast-path.ts';
+import { Lock, type LockOptions } from './lock.ts';
+import { type TransactionBody, type TransactionOptions, transact } from './optimistic.ts';
+import { printAsSummary } from './summary.ts';
+import { Transaction } from './transaction.ts';
 
 /**
  * Up to this number, the arguments of a command are passed as arguments of the native function. That is faster

@@ -1,15 +1,15 @@
 /** Transactions: methods queue commands, and `exec` runs them atomically. */
 
-import { HoldfastError } from '../../base/errors.js';
-import { isMisuse } from '../../base/kinds.js';
-import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
-import { type CallSubject, subjectOf } from '../call-error.js';
-import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
-import type { Definition } from '../definition.js';
-import { copyArgv, type Request } from '../executor.js';
-import { type Commands, reads, writes } from '../families/table.js';
-import type { Bulk, Chained, Delivery } from '../variants.js';
-import { failureOfAll } from './discarded.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { isMisuse } from '../../base/kinds.ts';
+import type { Argument, Bytes, ReplyValue } from '../../native/addon.ts';
+import { type CallSubject, subjectOf } from '../call-error.ts';
+import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.ts';
+import type { Definition } from '../definition.ts';
+import { copyArgv, type Request } from '../executor.ts';
+import { type Commands, reads, writes } from '../families/table.ts';
+import type { Bulk, Chained, Delivery } from '../variants.ts';
+import { failureOfAll } from './discarded.ts';
 
 /** The results of a transaction, or a promise of them. */
 export type Delivered<D extends Delivery, T> = D extends 'now' ? T : Promise<T>;

@@ -1,14 +1,14 @@
 /** Watched keys. The watches themselves are replicated state: see `native/src/keyspace/changes/watch.rs`. */
 
 import { randomBytes } from 'node:crypto';
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import type { Argument, ReplyValue } from '../../native/addon.js';
-import { errorOfLine } from '../../resp/codec/reply.js';
-import { keyId } from '../arguments.js';
-import { requestOf } from '../client-api.js';
-import type { Request, RequestRunner, Watch } from '../executor.js';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { errorOfLine } from '../../resp/codec/reply.ts';
+import { keyId } from '../arguments.ts';
+import { requestOf } from '../client-api.ts';
+import type { Request, RequestRunner, Watch } from '../executor.ts';
 
 /** The keys that a single transaction watches, and the requests for them. */
 export class Watcher {

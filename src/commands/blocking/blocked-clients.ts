@@ -14,24 +14,24 @@
  * element, whichever attempt finds it: the two clients exchange their attempts.
  */
 
-import { isBug, logBug } from '../../base/bugs.js';
-import { copyError, HoldfastError } from '../../base/errors.js';
-import { setImmediate, setTimeout } from '../../base/timers.js';
-import { unwatchAbort, watchAbort } from '../../base/wait.js';
+import { isBug, logBug } from '../../base/bugs.ts';
+import { copyError, HoldfastError } from '../../base/errors.ts';
+import { setImmediate, setTimeout } from '../../base/timers.ts';
+import { unwatchAbort, watchAbort } from '../../base/wait.ts';
 import {
   type Argument,
   type AttemptReason,
   type NativeHandle,
   native,
   type ReplyValue,
-} from '../../native/addon.js';
-import type { KeyspaceClock } from '../../native/keyspace-clock.js';
-import { type Waiter, wakeUpSocket } from '../../native/wake-up-socket.js';
-import { requestOf } from '../client-api.js';
-import { Attempt, type AttemptRunner, Cancellation, type Request, type WaitEnd } from '../executor.js';
-import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.js';
-import { LongTimer } from './long-timer.js';
-import { type Push, pushOf } from './pushes.js';
+} from '../../native/addon.ts';
+import type { KeyspaceClock } from '../../native/keyspace-clock.ts';
+import { type Waiter, wakeUpSocket } from '../../native/wake-up-socket.ts';
+import { requestOf } from '../client-api.ts';
+import { Attempt, type AttemptRunner, Cancellation, type Request, type WaitEnd } from '../executor.ts';
+import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.ts';
+import { LongTimer } from './long-timer.ts';
+import { type Push, pushOf } from './pushes.ts';
 
 /** After this many refusals, a slow command has probably locked the key, so the client backs off. */
 const QUICK_RETRIES = 4;

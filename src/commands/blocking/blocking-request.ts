@@ -2,8 +2,8 @@
  * Parses blocking requests: their keys, their timeout, and the request to run when a key may have elements.
  */
 import { isUint8Array } from 'node:util/types';
-import type { Argument, ReplyValue, WaiterKind } from '../../native/addon.js';
-import { copyArgv, type Request } from '../executor.js';
+import type { Argument, ReplyValue, WaiterKind } from '../../native/addon.ts';
+import { copyArgv, type Request } from '../executor.ts';
 
 /** Runs another command for the blocked client. */
 export type RunArgv = (argv: readonly Argument[]) => ReplyValue | Promise<ReplyValue>;

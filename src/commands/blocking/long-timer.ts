@@ -1,5 +1,5 @@
-import { limits } from '../../base/limits.js';
-import { clearTimeout, performance, setTimeout } from '../../base/timers.js';
+import { limits } from '../../base/limits.ts';
+import { clearTimeout, performance, setTimeout } from '../../base/timers.ts';
 
 /**
  * A timer without a limit for its delay, which never fires early. Its deadline is on the clock by which the

@@ -1,7 +1,7 @@
 /** Finds the writes that can add elements for blocked clients. */
-import type { Argument } from '../../native/addon.js';
-import type { PushFact } from '../../native/addon-commands.js';
-import type { Request } from '../executor.js';
+import type { Argument } from '../../native/addon.ts';
+import type { PushFact } from '../../native/addon-commands.ts';
+import type { Request } from '../executor.ts';
 
 /** The elements that a write can add to an empty list or sorted set. */
 export interface Push {

@@ -1,10 +1,10 @@
 /** Bitmap commands: strings as arrays of bits. The most significant bit of a byte is the first. */
-import type { Argument, Bytes } from '../../native/addon.js';
-import { bytes, count, integer, type OneOrMore, pushAll } from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { checkNames, checkObject, choice } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Reply, Sync, Variant } from '../variants.js';
+import type { Argument, Bytes } from '../../native/addon.ts';
+import { bytes, count, integer, type OneOrMore, pushAll } from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { checkNames, checkObject, choice } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Reply, Sync, Variant } from '../variants.ts';
 
 /** The value of a bit. */
 export type Bit = 0 | 1;

@@ -13,19 +13,19 @@
  * lost only if the client closes the connection during the pop or before it has received the reply.
  */
 
-import { whole } from '../../base/option-checks.js';
-import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
-import { bytes, type OneOrMore, oneOf, type Pairs, pushAll, pushCounted } from '../arguments.js';
-import { installMethod } from '../client-api.js';
-import type { Definition } from '../definition.js';
-import { checkNames, checkSignal, countOption, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk } from '../variants.js';
-import { ENDS, type ListEnd, type LmpopOptions, listWrites, type PoppedItems } from './lists.js';
-import type { PoppedMembers, ScoredMember, ScoreEnd, ZmpopOptions } from './sorted-sets.js';
-import { SCORE_ENDS, sortedSetWrites } from './sorted-sets.js';
-import { streamGroupWrites, type XreadgroupOptions } from './stream-groups.js';
-import { type StreamEntries, streamReads, type XreadOptions } from './streams.js';
+import { whole } from '../../base/option-checks.ts';
+import type { Argument, Bytes, ReplyValue } from '../../native/addon.ts';
+import { bytes, type OneOrMore, oneOf, type Pairs, pushAll, pushCounted } from '../arguments.ts';
+import { installMethod } from '../client-api.ts';
+import type { Definition } from '../definition.ts';
+import { checkNames, checkSignal, countOption, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk } from '../variants.ts';
+import { ENDS, type ListEnd, type LmpopOptions, listWrites, type PoppedItems } from './lists.ts';
+import type { PoppedMembers, ScoredMember, ScoreEnd, ZmpopOptions } from './sorted-sets.ts';
+import { SCORE_ENDS, sortedSetWrites } from './sorted-sets.ts';
+import { streamGroupWrites, type XreadgroupOptions } from './stream-groups.ts';
+import { type StreamEntries, streamReads, type XreadOptions } from './streams.ts';
 
 /** Options for all blocking commands. */
 export interface WaitOptions {

@@ -1,11 +1,11 @@
 /** Geo commands: sorted sets with encoded positions as scores. */
 import { isUint8Array } from 'node:util/types';
-import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
-import { bytes, finite, type OneOrMore, pushAll } from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { checkNames, checkObject, choice, countOption, flag, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
+import type { Argument, Bytes, ReplyValue } from '../../native/addon.ts';
+import { bytes, finite, type OneOrMore, pushAll } from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { checkNames, checkObject, choice, countOption, flag, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.ts';
 
 /** A geographic position. */
 export interface GeoPosition {

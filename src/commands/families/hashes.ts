@@ -1,6 +1,6 @@
 /** Hash commands. */
 import { isUint8Array } from 'node:util/types';
-import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
+import type { Argument, Bytes, ReplyValue } from '../../native/addon.ts';
 import {
   argument,
   bytes,
@@ -12,14 +12,14 @@ import {
   pushAll,
   pushPairs,
   withCount,
-} from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { flag, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Chosen, Fields, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.js';
-import { checkCondition, type ExpireCondition } from './keys.js';
-import { type Cursor, cursorArgument, SCAN_OPTIONS, type ScanOptions } from './scan.js';
-import { EXPIRY_OPTIONS, type ExpiryOptions, type GetexOptions } from './strings.js';
+} from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { flag, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Chosen, Fields, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.ts';
+import { checkCondition, type ExpireCondition } from './keys.ts';
+import { type Cursor, cursorArgument, SCAN_OPTIONS, type ScanOptions } from './scan.ts';
+import { EXPIRY_OPTIONS, type ExpiryOptions, type GetexOptions } from './strings.ts';
 
 /** A field and its value. */
 export type FieldValue<B extends Bulk> = [field: B, value: B];

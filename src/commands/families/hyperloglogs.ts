@@ -1,11 +1,11 @@
 /**
  * HyperLogLog commands: estimate the number of distinct elements with a standard error of 0.81 %, in at most 12 KiB.
  */
-import type { Argument, Bytes } from '../../native/addon.js';
-import { argument, bytes, type OneOrMore, pushAll } from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Reply, Sync, Variant } from '../variants.js';
+import type { Argument, Bytes } from '../../native/addon.ts';
+import { argument, bytes, type OneOrMore, pushAll } from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Reply, Sync, Variant } from '../variants.ts';
 
 /** HyperLogLog commands that read. */
 export interface HyperloglogReads<F extends Variant> {

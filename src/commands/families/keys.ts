@@ -1,12 +1,12 @@
 /** Commands for keys of any type, and for the whole keyspace. */
-import { HoldfastError } from '../../base/errors.js';
-import type { Argument, Bytes } from '../../native/addon.js';
-import { bytes, instant, integer, type OneOrMore, pushAll } from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { bytesOption, choice, countOption, flag, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Reply, Sync, Variant } from '../variants.js';
-import { type Cursor, cursorArgument, type ScanOptions } from './scan.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { Argument, Bytes } from '../../native/addon.ts';
+import { bytes, instant, integer, type OneOrMore, pushAll } from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { bytesOption, choice, countOption, flag, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Reply, Sync, Variant } from '../variants.ts';
+import { type Cursor, cursorArgument, type ScanOptions } from './scan.ts';
 
 /** The type of a key's value, or `none` if the key does not exist. */
 export type KeyType = 'none' | 'string' | 'hash' | 'list' | 'set' | 'zset' | 'stream';

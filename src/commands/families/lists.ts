@@ -1,5 +1,5 @@
 /** List commands. */
-import type { Argument, Bytes } from '../../native/addon.js';
+import type { Argument, Bytes } from '../../native/addon.ts';
 import {
   argument,
   bytes,
@@ -10,11 +10,11 @@ import {
   pushAll,
   pushCounted,
   withCount,
-} from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { countOption, integerOption, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.js';
+} from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { countOption, integerOption, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.ts';
 
 /** An end of a list: `left` is the head, `right` the tail. */
 export type ListEnd = 'left' | 'right';

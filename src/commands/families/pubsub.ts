@@ -1,9 +1,9 @@
 /** Commands that publish messages. `feeds/` receives them. */
-import type { Argument, Bytes } from '../../native/addon.js';
-import { argument, bytes } from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Reply, Sync, Variant } from '../variants.js';
+import type { Argument, Bytes } from '../../native/addon.ts';
+import { argument, bytes } from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Reply, Sync, Variant } from '../variants.ts';
 
 /** Commands that publish messages. */
 export interface PubsubWrites<F extends Variant> {

@@ -1,9 +1,9 @@
 /** Types and helpers of `SCAN`, `HSCAN`, `SSCAN` and `ZSCAN`. */
-import type { Argument, Bytes } from '../../native/addon.js';
-import { bytes, integer } from '../arguments.js';
-import type { Definition } from '../definition.js';
-import { copyArgv } from '../executor.js';
-import { bytesOption, countOption, optionsOf } from '../options.js';
+import type { Argument, Bytes } from '../../native/addon.ts';
+import { bytes, integer } from '../arguments.ts';
+import type { Definition } from '../definition.ts';
+import { copyArgv } from '../executor.ts';
+import { bytesOption, countOption, optionsOf } from '../options.ts';
 
 /** The cursor of a scan: 0 for the first call, then the cursor returned by the previous call. */
 export type Cursor = string | number | bigint;

@@ -1,10 +1,10 @@
 /** Lua scripts and function libraries. See `docs/guides/scripts.md` in the repository. */
-import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
-import { argument, bytes, type OneOrMore, pushAll } from '../arguments.js';
-import type { Definition, Definitions } from '../definition.js';
-import { bytesOption, checkNames, flag, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Reply, Sync, Variant } from '../variants.js';
+import type { Argument, Bytes, ReplyValue } from '../../native/addon.ts';
+import { argument, bytes, type OneOrMore, pushAll } from '../arguments.ts';
+import type { Definition, Definitions } from '../definition.ts';
+import { bytesOption, checkNames, flag, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Reply, Sync, Variant } from '../variants.ts';
 
 /** The input of a script or a function. */
 export interface ScriptOptions {

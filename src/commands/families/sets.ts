@@ -1,5 +1,5 @@
 /** Set commands. */
-import type { Argument, Bytes } from '../../native/addon.js';
+import type { Argument, Bytes } from '../../native/addon.ts';
 import {
   argument,
   bytes,
@@ -9,12 +9,12 @@ import {
   pushAll,
   pushCounted,
   withCount,
-} from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { countOption, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.js';
-import { type Cursor, cursorArgument, pushScanOptions, type ScanOptions } from './scan.js';
+} from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { countOption, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.ts';
+import { type Cursor, cursorArgument, pushScanOptions, type ScanOptions } from './scan.ts';
 
 /** Options for `sintercard`. */
 export interface SintercardOptions {

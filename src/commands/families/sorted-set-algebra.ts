@@ -2,13 +2,13 @@
  * Unions, intersections and differences of sorted sets. Sets are accepted, too: their members have the score
  * 1.
  */
-import type { Argument, Bytes } from '../../native/addon.js';
-import { bytes, type OneOrMore, pushCounted, score } from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { choice, countOption, flag, type OptionEncoders, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
-import { type Ranged, scoredMembers } from './sorted-sets.js';
+import type { Argument, Bytes } from '../../native/addon.ts';
+import { bytes, type OneOrMore, pushCounted, score } from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { choice, countOption, flag, type OptionEncoders, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.ts';
+import { type Ranged, scoredMembers } from './sorted-sets.ts';
 
 /** Options for `zunionstore` and `zinterstore`. */
 export interface ZunionstoreOptions {

@@ -1,5 +1,5 @@
 /** Sorted set commands. */
-import type { Argument, Bytes } from '../../native/addon.js';
+import type { Argument, Bytes } from '../../native/addon.ts';
 import {
   bytes,
   count,
@@ -13,12 +13,12 @@ import {
   score,
   scoreBound,
   withCount,
-} from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { choice, countOption, flag, limitOption, type OptionEncoders, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Chosen, Flag, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.js';
-import { type Cursor, cursorArgument, pushScanOptions, type ScanOptions } from './scan.js';
+} from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { choice, countOption, flag, limitOption, type OptionEncoders, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Chosen, Flag, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.ts';
+import { type Cursor, cursorArgument, pushScanOptions, type ScanOptions } from './scan.ts';
 
 /** A member with its score. */
 export interface ScoredMember<B extends Bytes = Bytes> {

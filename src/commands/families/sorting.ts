@@ -1,10 +1,10 @@
 /** `SORT` and `SORT_RO`. */
-import type { Argument, Bytes } from '../../native/addon.js';
-import { bytes, type OneOrMore, pushAll } from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { bytesOption, flag, limitOption, type OptionEncoders, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Reply, Sync, Variant } from '../variants.js';
+import type { Argument, Bytes } from '../../native/addon.ts';
+import { bytes, type OneOrMore, pushAll } from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { bytesOption, flag, limitOption, type OptionEncoders, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Reply, Sync, Variant } from '../variants.ts';
 
 /**
  * Options for `sort_ro`.

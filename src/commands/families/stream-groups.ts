@@ -1,10 +1,10 @@
 /** Commands for consumer groups of streams. */
-import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
-import { bytes, count, integer, type OneOrMore, type Pairs, pushAll } from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { bytesOption, checkNames, countOption, flag, integerOption, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
+import type { Argument, Bytes, ReplyValue } from '../../native/addon.ts';
+import { bytes, count, integer, type OneOrMore, type Pairs, pushAll } from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { bytesOption, checkNames, countOption, flag, integerOption, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.ts';
 import {
   entries,
   entriesByKey,
@@ -14,7 +14,7 @@ import {
   type StreamEntry,
   textOrNull,
   type XreadOptions,
-} from './streams.js';
+} from './streams.ts';
 
 /** Options for `xreadgroup`. */
 export interface XreadgroupOptions extends XreadOptions {

@@ -1,7 +1,7 @@
 /** Stream commands. */
 
-import { trueOrFalse } from '../../base/option-checks.js';
-import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
+import { trueOrFalse } from '../../base/option-checks.ts';
+import type { Argument, Bytes, ReplyValue } from '../../native/addon.ts';
 import {
   argument,
   bytes,
@@ -11,12 +11,12 @@ import {
   pushAll,
   pushCounted,
   pushPairs,
-} from '../arguments.js';
-import type { Definitions } from '../definition.js';
-import { bytesOption, checkNames, choice, countOption, flag, optionsOf } from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
-import type { FieldValue } from './hashes.js';
+} from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
+import { bytesOption, checkNames, choice, countOption, flag, optionsOf } from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.ts';
+import type { FieldValue } from './hashes.ts';
 
 /**
  * An entry of a stream. Fields keep their order and can repeat. If none repeats, use

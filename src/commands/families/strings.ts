@@ -1,5 +1,5 @@
 /** String commands. */
-import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
+import type { Argument, Bytes, ReplyValue } from '../../native/addon.ts';
 import {
   argument,
   bytes,
@@ -9,8 +9,8 @@ import {
   type Pairs,
   pushAll,
   pushPairs,
-} from '../arguments.js';
-import type { Definitions } from '../definition.js';
+} from '../arguments.ts';
+import type { Definitions } from '../definition.ts';
 import {
   bytesOption,
   countOption,
@@ -21,9 +21,9 @@ import {
   optionsOf,
   secondsOption,
   valueOption,
-} from '../options.js';
-import * as shape from '../shapes.js';
-import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
+} from '../options.ts';
+import * as shape from '../shapes.ts';
+import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.ts';
 
 /** Expiry options. Set at most one. If none is set, `set` removes an existing expiry and `getex` keeps it. */
 export interface ExpiryOptions {

@@ -1,36 +1,36 @@
 /** The complete client API, composed of the families of commands. */
 
-import type { Variant } from '../variants.js';
-import { type BitmapReads, type BitmapWrites, bitmapReads, bitmapWrites } from './bitmaps.js';
-import { type GeoReads, type GeoWrites, geoReads, geoWrites } from './geo.js';
-import { type HashReads, type HashWrites, hashReads, hashWrites } from './hashes.js';
+import type { Variant } from '../variants.ts';
+import { type BitmapReads, type BitmapWrites, bitmapReads, bitmapWrites } from './bitmaps.ts';
+import { type GeoReads, type GeoWrites, geoReads, geoWrites } from './geo.ts';
+import { type HashReads, type HashWrites, hashReads, hashWrites } from './hashes.ts';
 import {
   type HyperloglogReads,
   type HyperloglogWrites,
   hyperloglogReads,
   hyperloglogWrites,
-} from './hyperloglogs.js';
-import { type KeyReads, type KeyWrites, keyReads, keyWrites } from './keys.js';
-import { type ListReads, type ListWrites, listReads, listWrites } from './lists.js';
-import { type PubsubWrites, pubsubWrites } from './pubsub.js';
-import { type ScriptReads, type ScriptWrites, scriptReads, scriptWrites } from './scripts.js';
-import { type SetReads, type SetWrites, setReads, setWrites } from './sets.js';
+} from './hyperloglogs.ts';
+import { type KeyReads, type KeyWrites, keyReads, keyWrites } from './keys.ts';
+import { type ListReads, type ListWrites, listReads, listWrites } from './lists.ts';
+import { type PubsubWrites, pubsubWrites } from './pubsub.ts';
+import { type ScriptReads, type ScriptWrites, scriptReads, scriptWrites } from './scripts.ts';
+import { type SetReads, type SetWrites, setReads, setWrites } from './sets.ts';
 import {
   type SortedSetAlgebraReads,
   type SortedSetAlgebraWrites,
   sortedSetAlgebraReads,
   sortedSetAlgebraWrites,
-} from './sorted-set-algebra.js';
-import { type SortedSetReads, type SortedSetWrites, sortedSetReads, sortedSetWrites } from './sorted-sets.js';
-import { type SortReads, type SortWrites, sortReads, sortWrites } from './sorting.js';
+} from './sorted-set-algebra.ts';
+import { type SortedSetReads, type SortedSetWrites, sortedSetReads, sortedSetWrites } from './sorted-sets.ts';
+import { type SortReads, type SortWrites, sortReads, sortWrites } from './sorting.ts';
 import {
   type StreamGroupReads,
   type StreamGroupWrites,
   streamGroupReads,
   streamGroupWrites,
-} from './stream-groups.js';
-import { type StreamReads, type StreamWrites, streamReads, streamWrites } from './streams.js';
-import { type StringReads, type StringWrites, stringReads, stringWrites } from './strings.js';
+} from './stream-groups.ts';
+import { type StreamReads, type StreamWrites, streamReads, streamWrites } from './streams.ts';
+import { type StringReads, type StringWrites, stringReads, stringWrites } from './strings.ts';
 
 /** All commands that read. */
 export interface ReadCommands<F extends Variant>

@@ -1,8 +1,8 @@
 /** The iterators over messages and changed keys. */
 
-import { isBug } from '../../base/bugs.js';
-import { internalError } from '../../base/errors.js';
-import type { Bulk } from '../variants.js';
+import { isBug } from '../../base/bugs.ts';
+import { internalError } from '../../base/errors.ts';
+import type { Bulk } from '../variants.ts';
 
 /** A published message. */
 export interface Message<B extends Bulk = string> {

@@ -1,13 +1,13 @@
-import { detached } from '../../base/async-context.js';
-import { copyError, type HoldfastError, storeClosed } from '../../base/errors.js';
-import { trueOrFalse } from '../../base/option-checks.js';
-import { untilAborted } from '../../base/wait.js';
-import type { Bytes } from '../../native/addon.js';
-import { bytes, type OneOrMore, pushAll } from '../arguments.js';
-import { checkNames, checkSignal } from '../options.js';
-import type { Bulk, Flag } from '../variants.js';
-import { type Change, ChangeFeed, Feed, type Message, type Progress, type Source } from './feed.js';
-import { endOfPage, type PageSource, type Sources, type Subscribing } from './sources.js';
+import { detached } from '../../base/async-context.ts';
+import { copyError, type HoldfastError, storeClosed } from '../../base/errors.ts';
+import { trueOrFalse } from '../../base/option-checks.ts';
+import { untilAborted } from '../../base/wait.ts';
+import type { Bytes } from '../../native/addon.ts';
+import { bytes, type OneOrMore, pushAll } from '../arguments.ts';
+import { checkNames, checkSignal } from '../options.ts';
+import type { Bulk, Flag } from '../variants.ts';
+import { type Change, ChangeFeed, Feed, type Message, type Progress, type Source } from './feed.ts';
+import { endOfPage, type PageSource, type Sources, type Subscribing } from './sources.ts';
 
 /** Options for `subscribe` and `psubscribe`. */
 export interface FeedOptions<Binary extends Flag = Flag> {

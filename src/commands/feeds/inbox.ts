@@ -1,10 +1,10 @@
 /** The messages that a connection has received and the application has not read. */
 
-import { limits } from '../../base/limits.js';
-import { Waiters } from '../../base/wait.js';
-import type { Bulk } from '../variants.js';
-import type { Message } from './feed.js';
-import { overflow } from './sources.js';
+import { limits } from '../../base/limits.ts';
+import { Waiters } from '../../base/wait.ts';
+import type { Bulk } from '../variants.ts';
+import type { Message } from './feed.ts';
+import { overflow } from './sources.ts';
 
 /** The approximate memory of an unread message in addition to its bytes. */
 const MESSAGE_BYTES = 32;

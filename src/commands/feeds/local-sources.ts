@@ -1,13 +1,13 @@
 /** Messages and changes from the memory of this process. */
 
-import { rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { nextTurn } from '../../base/timers.js';
-import { Waiters } from '../../base/wait.js';
-import { native } from '../../native/addon.js';
-import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.js';
-import { wakeUpSocket } from '../../native/wake-up-socket.js';
-import { decodeMessages, decodeReply, errorOfLine } from '../../resp/codec/reply.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { nextTurn } from '../../base/timers.ts';
+import { Waiters } from '../../base/wait.ts';
+import { native } from '../../native/addon.ts';
+import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.ts';
+import { wakeUpSocket } from '../../native/wake-up-socket.ts';
+import { decodeMessages, decodeReply, errorOfLine } from '../../resp/codec/reply.ts';
 import {
   ENTRIES_SKIPPED,
   endOfPage,
@@ -18,7 +18,7 @@ import {
   type Sources,
   type Subscribing,
   TOO_MANY_SUBSCRIPTIONS,
-} from './sources.js';
+} from './sources.ts';
 
 /** A native subscriber for a reader that waits with promises. */
 export class Reader {

@@ -1,9 +1,9 @@
 /** What each kind of store provides for its feeds. */
 
-import { HoldfastError } from '../../base/errors.js';
-import type { ReplyValue } from '../../native/addon.js';
-import type { Bulk } from '../variants.js';
-import type { Message, Source } from './feed.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { ReplyValue } from '../../native/addon.ts';
+import type { Bulk } from '../variants.ts';
+import type { Message, Source } from './feed.ts';
 
 /** The arguments of `subscribe` or `psubscribe`. */
 export interface Subscribing {

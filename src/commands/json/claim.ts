@@ -8,11 +8,11 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { logBug } from '../../base/bugs.js';
-import type { Bytes } from '../../native/addon.js';
-import type { ExpiryOptions } from '../families/strings.js';
-import type { Commands } from '../families/table.js';
-import type { Async, Bulk } from '../variants.js';
+import { logBug } from '../../base/bugs.ts';
+import type { Bytes } from '../../native/addon.ts';
+import type { ExpiryOptions } from '../families/strings.ts';
+import type { Commands } from '../families/table.ts';
+import type { Async, Bulk } from '../variants.ts';
 
 /** No JSON text starts with it. The id of the claim and the id of its owner follow, each after a colon. */
 const PREFIX = 'holdfast:computing';

@@ -1,16 +1,16 @@
 /** Lets the callers of `getOrCompute` in this process share their requests and their computation. */
 
-import { backOff } from '../../base/backoff.js';
-import type { HoldfastError } from '../../base/errors.js';
-import { clearInterval, setInterval } from '../../base/timers.js';
-import { untilAborted } from '../../base/wait.js';
-import type { Bytes } from '../../native/addon.js';
-import { keyId } from '../arguments.js';
-import type { ExpiryOptions } from '../families/strings.js';
-import type { Commands } from '../families/table.js';
-import type { Async, Bulk } from '../variants.js';
-import { Claim, claimIdOf, RENEW_MS } from './claim.js';
-import { Deadline } from './deadline.js';
+import { backOff } from '../../base/backoff.ts';
+import type { HoldfastError } from '../../base/errors.ts';
+import { clearInterval, setInterval } from '../../base/timers.ts';
+import { untilAborted } from '../../base/wait.ts';
+import type { Bytes } from '../../native/addon.ts';
+import { keyId } from '../arguments.ts';
+import type { ExpiryOptions } from '../families/strings.ts';
+import type { Commands } from '../families/table.ts';
+import type { Async, Bulk } from '../variants.ts';
+import { Claim, claimIdOf, RENEW_MS } from './claim.ts';
+import { Deadline } from './deadline.ts';
 
 /** The computations of a client API. A symbol, so that it is not part of the public API. */
 export const COMPUTATIONS = Symbol('computations');

@@ -1,11 +1,11 @@
 /** The limits of waits and computations in `getOrCompute`. */
 
 import { AsyncResource } from 'node:async_hooks';
-import { HoldfastError } from '../../base/errors.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
-import { unwatchAbort, watchAbort } from '../../base/wait.js';
-import type { Bytes } from '../../native/addon.js';
-import { keyNameOf } from './schema.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { clearTimeout, setTimeout } from '../../base/timers.ts';
+import { unwatchAbort, watchAbort } from '../../base/wait.ts';
+import type { Bytes } from '../../native/addon.ts';
+import { keyNameOf } from './schema.ts';
 
 /** The reason of an expired {@link Deadline}, as opposed to a `TIMEOUT` that the application's computation throws. */
 export class DeadlineError extends HoldfastError {}

@@ -1,9 +1,9 @@
 /** Converts values to JSON text and back, and checks them with a schema of the application. */
 import { isDate, isUint8Array } from 'node:util/types';
-import { HoldfastError } from '../../base/errors.js';
-import type { Bytes } from '../../native/addon.js';
-import { subjectOf } from '../call-error.js';
-import { requestOf } from '../client-api.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { Bytes } from '../../native/addon.ts';
+import { subjectOf } from '../call-error.ts';
+import { requestOf } from '../client-api.ts';
 
 /** A validation issue. */
 export interface SchemaIssue {

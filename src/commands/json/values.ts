@@ -1,18 +1,18 @@
 /** Typed values that are stored as JSON text in ordinary string keys. */
 
-import { copyError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { whole } from '../../base/option-checks.js';
-import { untilAborted } from '../../base/wait.js';
-import type { Bytes } from '../../native/addon.js';
-import { bytes, positive } from '../arguments.js';
-import { type ExpiryOptions, stringWrites } from '../families/strings.js';
-import type { Commands } from '../families/table.js';
-import { checkNames, checkSignal } from '../options.js';
-import type { Async, Bulk } from '../variants.js';
-import { claimIdOf, readText } from './claim.js';
-import type { Computations, Job } from './computations.js';
-import { Deadline, DeadlineError } from './deadline.js';
+import { copyError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { whole } from '../../base/option-checks.ts';
+import { untilAborted } from '../../base/wait.ts';
+import type { Bytes } from '../../native/addon.ts';
+import { bytes, positive } from '../arguments.ts';
+import { type ExpiryOptions, stringWrites } from '../families/strings.ts';
+import type { Commands } from '../families/table.ts';
+import { checkNames, checkSignal } from '../options.ts';
+import type { Async, Bulk } from '../variants.ts';
+import { claimIdOf, readText } from './claim.ts';
+import type { Computations, Job } from './computations.ts';
+import { Deadline, DeadlineError } from './deadline.ts';
 import {
   checkSchema,
   outputOf,
@@ -21,7 +21,7 @@ import {
   type SchemaResult,
   type StandardSchema,
   textOf,
-} from './schema.js';
+} from './schema.ts';
 
 const TIMEOUT_MS = 60_000;
 const EXPIRY_NAMES = ['ex', 'px', 'exAt', 'pxAt'];

@@ -1,21 +1,21 @@
 /** The slow log, the live commands, and the channels with their messages. */
 
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf } from '../../base/kinds.js';
-import { sleep } from '../../base/timers.js';
-import { METER } from '../../commands/api/meter.js';
-import { type Argument, native, type ReplyValue } from '../../native/addon.js';
-import { Topic } from '../../native/addon-subscriber.js';
-import { splitInline } from '../../resp/codec/inline.js';
-import { withoutPasswords } from '../../resp-server/acl/redact.js';
-import { descriptionOf } from '../../resp-server/reference/requests.js';
-import type { Access } from '../access.js';
-import { excerptOf, toBytes } from '../bytes.js';
-import { bufferOf, type Connection, itemsOf } from '../connection.js';
-import type { Input } from '../input.js';
-import { LISTED_CHANNELS_MAX } from '../keys/heavy-reads.js';
-import { compareNames } from '../natural-order.js';
-import type { Batch, ChannelList, LiveCommand, LiveMessage, SlowLog } from '../protocol.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf } from '../../base/kinds.ts';
+import { sleep } from '../../base/timers.ts';
+import { METER } from '../../commands/api/meter.ts';
+import { type Argument, native, type ReplyValue } from '../../native/addon.ts';
+import { Topic } from '../../native/addon-subscriber.ts';
+import { splitInline } from '../../resp/codec/inline.ts';
+import { withoutPasswords } from '../../resp-server/acl/redact.ts';
+import { descriptionOf } from '../../resp-server/reference/requests.ts';
+import type { Access } from '../access.ts';
+import { excerptOf, toBytes } from '../bytes.ts';
+import { bufferOf, type Connection, itemsOf } from '../connection.ts';
+import type { Input } from '../input.ts';
+import { LISTED_CHANNELS_MAX } from '../keys/heavy-reads.ts';
+import { compareNames } from '../natural-order.ts';
+import type { Batch, ChannelList, LiveCommand, LiveMessage, SlowLog } from '../protocol.ts';
 
 const SLOW_ENTRIES = 128;
 const CHANNELS_MAX = 500;

@@ -1,23 +1,23 @@
 /** The requests of `protocol.ts`, without HTTP. */
 import { createRequire } from 'node:module';
-import { HoldfastError } from '../../base/errors.js';
-import type { Health } from '../../status/health.js';
-import { Access } from '../access.js';
-import { Watcher } from '../cluster/watcher.js';
-import type { Input } from '../input.js';
-import { edit } from '../keys/edits.js';
-import { KeyRules } from '../keys/key-rules.js';
-import { expiries, groups } from '../keys/metadata.js';
-import { RemoteSource } from '../keys/remote-source.js';
-import type { KeySource } from '../keys/source.js';
-import { tree } from '../keys/tree.js';
-import { element, keyDetails, valuePage } from '../keys/values.js';
-import type { ConsoleOptions } from '../options.js';
-import type { Calls, Empty, Streams } from '../protocol.js';
-import { commandHelp } from '../read-only.js';
-import { channels, liveCommands, liveMessages, slowLog } from './activity.js';
-import { keyAccessOf } from './key-access.js';
-import { Terminals } from './terminals.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { Health } from '../../status/health.ts';
+import { Access } from '../access.ts';
+import { Watcher } from '../cluster/watcher.ts';
+import type { Input } from '../input.ts';
+import { edit } from '../keys/edits.ts';
+import { KeyRules } from '../keys/key-rules.ts';
+import { expiries, groups } from '../keys/metadata.ts';
+import { RemoteSource } from '../keys/remote-source.ts';
+import type { KeySource } from '../keys/source.ts';
+import { tree } from '../keys/tree.ts';
+import { element, keyDetails, valuePage } from '../keys/values.ts';
+import type { ConsoleOptions } from '../options.ts';
+import type { Calls, Empty, Streams } from '../protocol.ts';
+import { commandHelp } from '../read-only.ts';
+import { channels, liveCommands, liveMessages, slowLog } from './activity.ts';
+import { keyAccessOf } from './key-access.ts';
+import { Terminals } from './terminals.ts';
 
 const { version } = createRequire(import.meta.url)('../../../package.json') as { version: string };
 

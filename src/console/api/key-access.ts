@@ -1,13 +1,13 @@
 /** Chooses how the console reaches the keys of a store that has data in this process. */
-import type { Cluster, LocalData } from '../../engine/engine.js';
-import type { Access } from '../access.js';
-import type { Connection } from '../connection.js';
-import { heavyReadRefusal } from '../keys/heavy-reads.js';
-import type { KeyRules } from '../keys/key-rules.js';
-import { LocalSource } from '../keys/local-source.js';
-import type { KeySource } from '../keys/source.js';
-import { PartialModeSource } from '../partial/partial-source.js';
-import { partialModeReadRefusal } from '../partial/read-estimate.js';
+import type { Cluster, LocalData } from '../../engine/engine.ts';
+import type { Access } from '../access.ts';
+import type { Connection } from '../connection.ts';
+import { heavyReadRefusal } from '../keys/heavy-reads.ts';
+import type { KeyRules } from '../keys/key-rules.ts';
+import { LocalSource } from '../keys/local-source.ts';
+import type { KeySource } from '../keys/source.ts';
+import { PartialModeSource } from '../partial/partial-source.ts';
+import { partialModeReadRefusal } from '../partial/read-estimate.ts';
 
 interface KeyAccess {
   /** `connect` returns a connection with all permissions. */

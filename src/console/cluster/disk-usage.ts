@@ -1,11 +1,11 @@
 /** The size of the data directory. The status has only the log since the last snapshot, which can be a small part of it. */
 import { lstat, opendir, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { stopwatchMs } from '../../base/histogram.js';
-import { codeOf } from '../../base/kinds.js';
-import { freeBytesIn } from '../../disk/durable-file.js';
-import type { DiskUsage } from '../protocol.js';
-import { Latest } from './latest.js';
+import { stopwatchMs } from '../../base/histogram.ts';
+import { codeOf } from '../../base/kinds.ts';
+import { freeBytesIn } from '../../disk/durable-file.ts';
+import type { DiskUsage } from '../protocol.ts';
+import { Latest } from './latest.ts';
 
 const MEASURE_EVERY_MS = 10_000;
 /** A store has far fewer files, but the application may keep its own in the same directory. */

@@ -1,4 +1,4 @@
-import { logBug } from '../../base/bugs.js';
+import { logBug } from '../../base/bugs.ts';
 
 /** The newest result of a question that is repeated, and that may take long. */
 export class Latest<T> {

@@ -1,7 +1,7 @@
 /** Rates and latencies from the difference between two results of `Store.metrics`. */
-import { factOf } from '../../commands/facts.js';
-import { allProcesses, type StoreMetrics } from '../../store/monitoring/metrics.js';
-import type { Sample } from '../protocol.js';
+import { factOf } from '../../commands/facts.ts';
+import { allProcesses, type StoreMetrics } from '../../store/monitoring/metrics.ts';
+import type { Sample } from '../protocol.ts';
 
 /** The counts of all commands since these processes have opened the store. */
 function totalsOf(processes: readonly StoreMetrics[]) {

@@ -1,16 +1,16 @@
 /** Asks the store and the other peers for their state. No question needs a majority, and none has an effect. */
 
-import { tagOf } from '../../base/error-tags.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { within } from '../../base/wait.js';
-import type { Cluster } from '../../engine/engine.js';
-import type { MemberReply } from '../../engine/member-requests.js';
-import { connectClient, type StatusClient } from '../../net/status-client.js';
-import { readStatus } from '../../status/read-status.js';
-import type { PeerStatus, StoreStatus } from '../../status/status.js';
-import type { StoreMetrics } from '../../store/monitoring/metrics.js';
-import type { Inside } from '../access.js';
-import { Latest } from './latest.js';
+import { tagOf } from '../../base/error-tags.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { within } from '../../base/wait.ts';
+import type { Cluster } from '../../engine/engine.ts';
+import type { MemberReply } from '../../engine/member-requests.ts';
+import { connectClient, type StatusClient } from '../../net/status-client.ts';
+import { readStatus } from '../../status/read-status.ts';
+import type { PeerStatus, StoreStatus } from '../../status/status.ts';
+import type { StoreMetrics } from '../../store/monitoring/metrics.ts';
+import type { Inside } from '../access.ts';
+import { Latest } from './latest.ts';
 
 /** A peer that has not replied within this time is shown as down. */
 const REPLY_MS_MAX = 2_000;

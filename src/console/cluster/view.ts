@@ -1,11 +1,11 @@
-import { clusterStatusOf } from '../../status/cluster.js';
-import type { Health } from '../../status/health.js';
-import { lacksMajority, memberRows } from '../../status/peers.js';
-import { PROBLEM_NAMES, type Problem, problemsOf } from '../../status/problems.js';
-import type { PeerStatus } from '../../status/status.js';
-import { processFactsOf } from '../../store/monitoring/diagnosis.js';
-import type { ClusterView, PeerView } from '../protocol.js';
-import type { Survey } from './survey.js';
+import { clusterStatusOf } from '../../status/cluster.ts';
+import type { Health } from '../../status/health.ts';
+import { lacksMajority, memberRows } from '../../status/peers.ts';
+import { PROBLEM_NAMES, type Problem, problemsOf } from '../../status/problems.ts';
+import type { PeerStatus } from '../../status/status.ts';
+import { processFactsOf } from '../../store/monitoring/diagnosis.ts';
+import type { ClusterView, PeerView } from '../protocol.ts';
+import type { Survey } from './survey.ts';
 
 function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
   const stop = peer.isConnected ? survey.stopOf(peer) : undefined;

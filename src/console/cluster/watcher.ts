@@ -1,16 +1,16 @@
 /** The stream `state`. All pages share one survey, and without a page the console asks no other peer. */
 
-import { detached } from '../../base/async-context.js';
-import { logBug } from '../../base/bugs.js';
-import { stopwatchMs } from '../../base/histogram.js';
-import { clearInterval, setInterval, sleep } from '../../base/timers.js';
-import { within } from '../../base/wait.js';
-import { native } from '../../native/addon.js';
-import { describeEvent } from '../../status/event-texts.js';
-import type { Health } from '../../status/health.js';
-import type { PastEvent } from '../../store/monitoring/emitter.js';
-import type { StoreMetrics } from '../../store/monitoring/metrics.js';
-import { type Access, type Inside, insideOf } from '../access.js';
+import { detached } from '../../base/async-context.ts';
+import { logBug } from '../../base/bugs.ts';
+import { stopwatchMs } from '../../base/histogram.ts';
+import { clearInterval, setInterval, sleep } from '../../base/timers.ts';
+import { within } from '../../base/wait.ts';
+import { native } from '../../native/addon.ts';
+import { describeEvent } from '../../status/event-texts.ts';
+import type { Health } from '../../status/health.ts';
+import type { PastEvent } from '../../store/monitoring/emitter.ts';
+import type { StoreMetrics } from '../../store/monitoring/metrics.ts';
+import { type Access, type Inside, insideOf } from '../access.ts';
 import {
   type ClusterEvent,
   type ClusterView,
@@ -19,11 +19,11 @@ import {
   STATE_EVERY_MS,
   type StateLine,
   type StorageView,
-} from '../protocol.js';
-import { DiskMeter } from './disk-usage.js';
-import { sampleOf } from './samples.js';
-import { PATIENCE_MS, Survey } from './survey.js';
-import { clusterViewOf } from './view.js';
+} from '../protocol.ts';
+import { DiskMeter } from './disk-usage.ts';
+import { sampleOf } from './samples.ts';
+import { PATIENCE_MS, Survey } from './survey.ts';
+import { clusterViewOf } from './view.ts';
 
 /** The time between two samples while no page is open. An operator opens the console only after something has happened. */
 const IDLE_SAMPLE_MS = 5_000;

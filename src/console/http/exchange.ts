@@ -1,14 +1,14 @@
 /** One request and its response, with limits on size and time. */
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { isBug, logBug } from '../../base/bugs.js';
-import { HoldfastError, internalError } from '../../base/errors.js';
-import { parseJson } from '../../base/json-shape.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
-import { badRequest } from '../input.js';
-import { type FailedLine, type Failure, REQUEST_BYTES_MAX } from '../protocol.js';
-import { SECURITY_HEADERS } from './guard.js';
+import { isBug, logBug } from '../../base/bugs.ts';
+import { HoldfastError, internalError } from '../../base/errors.ts';
+import { parseJson } from '../../base/json-shape.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { clearTimeout, setTimeout } from '../../base/timers.ts';
+import { badRequest } from '../input.ts';
+import { type FailedLine, type Failure, REQUEST_BYTES_MAX } from '../protocol.ts';
+import { SECURITY_HEADERS } from './guard.ts';
 
 const JSON_TYPE = 'application/json';
 

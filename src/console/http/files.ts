@@ -1,7 +1,7 @@
 /** The files of the package that the console serves. A path of a request is only looked up here, never joined. */
 import { readFile } from 'node:fs/promises';
-import { HoldfastError } from '../../base/errors.js';
-import { PROBLEM_NAMES, pageOf } from '../../status/problems.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { PROBLEM_NAMES, pageOf } from '../../status/problems.ts';
 
 const pageFile = (name: string, type: string) => ({ path: `../page/${name}`, type });
 

@@ -3,9 +3,9 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
-import { HoldfastError } from '../../base/errors.js';
-import { type ConsoleOptions, HOST } from '../options.js';
-import { TOKEN_HEADER } from '../protocol.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { type ConsoleOptions, HOST } from '../options.ts';
+import { TOKEN_HEADER } from '../protocol.ts';
 
 const POLICY = [
   "default-src 'none'",

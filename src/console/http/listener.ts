@@ -2,13 +2,13 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { logBug, rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { sleep } from '../../base/timers.js';
-import { type Address, formatAddress } from '../../net/address.js';
-import type { SharedPort } from '../shared-port.js';
-import type { Router } from './router.js';
+import { logBug, rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { sleep } from '../../base/timers.ts';
+import { type Address, formatAddress } from '../../net/address.ts';
+import type { SharedPort } from '../shared-port.ts';
+import type { Router } from './router.ts';
 
 const CONNECTIONS_MAX = 256;
 /** How often a process checks whether the one that serves the console has exited. */

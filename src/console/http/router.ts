@@ -2,18 +2,18 @@
 
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { queueMicrotask, sleep } from '../../base/timers.js';
-import { within } from '../../base/wait.js';
-import type { Health } from '../../status/health.js';
-import { Api } from '../api/api.js';
-import { Input } from '../input.js';
-import type { ConsoleOptions } from '../options.js';
-import { API_PATH } from '../protocol.js';
-import { Exchange } from './exchange.js';
-import { fileAt, isFile } from './files.js';
-import { checkSite, checkToken } from './guard.js';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { queueMicrotask, sleep } from '../../base/timers.ts';
+import { within } from '../../base/wait.ts';
+import type { Health } from '../../status/health.ts';
+import { Api } from '../api/api.ts';
+import { Input } from '../input.ts';
+import type { ConsoleOptions } from '../options.ts';
+import { API_PATH } from '../protocol.ts';
+import { Exchange } from './exchange.ts';
+import { fileAt, isFile } from './files.ts';
+import { checkSite, checkToken } from './guard.ts';
 
 /** Requests to the API at the same time, including streams. A page has up to six. */
 const REQUESTS_MAX = 64;

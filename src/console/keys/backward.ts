@@ -1,7 +1,7 @@
 /** Reads a sorted set or a stream in the memory of this process from its end. `browseValue` itself only reads forward. */
-import type { ValuePart, ValueRow, ValueWindow } from '../../native/addon-browse.js';
-import { PAGE_ROWS } from '../protocol.js';
-import type { Rows } from './source.js';
+import type { ValuePart, ValueRow, ValueWindow } from '../../native/addon-browse.ts';
+import { PAGE_ROWS } from '../protocol.ts';
+import type { Rows } from './source.ts';
 
 /** Reads a part of one value. It returns fewer rows than requested if their cells are long. */
 export type PartReader = (window: Partial<ValueWindow>) => ValuePart;

@@ -1,11 +1,11 @@
 /** The request `edit`. Each change is one command of a Redis client, so the ACL applies. */
-import { HoldfastError } from '../../base/errors.js';
-import type { Argument, ReplyValue } from '../../native/addon.js';
-import { bufferOf, type Connection, isDenial, isUnknownCommand, itemsOf } from '../connection.js';
-import { badRequest, type Input } from '../input.js';
-import type { Edit } from '../protocol.js';
-import { fieldTtlsMs } from './metadata.js';
-import { missingKey } from './source.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { bufferOf, type Connection, isDenial, isUnknownCommand, itemsOf } from '../connection.ts';
+import { badRequest, type Input } from '../input.ts';
+import type { Edit } from '../protocol.ts';
+import { fieldTtlsMs } from './metadata.ts';
+import { missingKey } from './source.ts';
 
 const ENTRY_WORDS_MAX = 2_000;
 /** A write to any element of the key cancels a conditional edit, which is then tried again. */

@@ -8,15 +8,15 @@
  * So the work is estimated first, from the sizes of the keys. A command that is not known to read only a part counts as
  * reading its whole value. The estimate assumes that the elements of a value have similar sizes.
  */
-import { native } from '../../native/addon.js';
-import type { ValuePart } from '../../native/addon-browse.js';
-import { Topic } from '../../native/addon-subscriber.js';
-import { nameOf } from '../../resp-server/command.js';
-import type { Description } from '../../resp-server/reference/catalog.js';
-import { descriptionOf, keysOf } from '../../resp-server/reference/requests.js';
-import { type Connection, REPLY_BYTES_MAX } from '../connection.js';
-import { KEY_TYPES } from '../protocol.js';
-import { NO_ROWS, partOf } from './local-source.js';
+import { native } from '../../native/addon.ts';
+import type { ValuePart } from '../../native/addon-browse.ts';
+import { Topic } from '../../native/addon-subscriber.ts';
+import { nameOf } from '../../resp-server/command.ts';
+import type { Description } from '../../resp-server/reference/catalog.ts';
+import { descriptionOf, keysOf } from '../../resp-server/reference/requests.ts';
+import { type Connection, REPLY_BYTES_MAX } from '../connection.ts';
+import { KEY_TYPES } from '../protocol.ts';
+import { NO_ROWS, partOf } from './local-source.ts';
 
 /** The number of keys that a command may visit. */
 const KEYS_MAX = 10_000;

@@ -1,11 +1,11 @@
 /** What the user of a console may see on the keys screen. */
-import { HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { describeDenial } from '../../resp-server/acl/gate.js';
-import type { Grant, Permissions } from '../../resp-server/users/permissions.js';
-import { badRequest } from '../input.js';
-import type { Database, KeyType } from '../protocol.js';
-import { type Key, READS } from './source.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { describeDenial } from '../../resp-server/acl/gate.ts';
+import type { Grant, Permissions } from '../../resp-server/users/permissions.ts';
+import { badRequest } from '../input.ts';
+import type { Database, KeyType } from '../protocol.ts';
+import { type Key, READS } from './source.ts';
 
 /** For sources that do not read as the user. They ask the ACL about a command with the same result. */
 export class KeyRules {

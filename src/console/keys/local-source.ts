@@ -1,15 +1,15 @@
 /** Reads keys from the memory of this process. That needs no majority, so the data can be as old as that of `store.local`. */
 
-import { HoldfastError } from '../../base/errors.js';
-import { stopwatchMs } from '../../base/histogram.js';
-import { nextTurn } from '../../base/timers.js';
-import { shardOfSlot } from '../../engine/router.js';
-import { native } from '../../native/addon.js';
-import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.js';
-import { inspectWhenUnlocked } from '../../native/inspection.js';
-import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.js';
-import { entriesBackward, membersBackward, type PartReader } from './backward.js';
-import type { KeyRules } from './key-rules.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { stopwatchMs } from '../../base/histogram.ts';
+import { nextTurn } from '../../base/timers.ts';
+import { shardOfSlot } from '../../engine/router.ts';
+import { native } from '../../native/addon.ts';
+import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.ts';
+import { inspectWhenUnlocked } from '../../native/inspection.ts';
+import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.ts';
+import { entriesBackward, membersBackward, type PartReader } from './backward.ts';
+import type { KeyRules } from './key-rules.ts';
 import {
   type Key,
   type KeySource,
@@ -19,7 +19,7 @@ import {
   type RowWindow,
   type Selection,
   type Visit,
-} from './source.js';
+} from './source.ts';
 
 /**
  * The time after which a scan lets the application continue. It is half as long as the application's last turn, within

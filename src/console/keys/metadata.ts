@@ -1,10 +1,10 @@
 /** The requests `expiries` and `groups`: what a value has besides its elements. They send commands, so the ACL applies. */
-import type { ReplyValue } from '../../native/addon.js';
-import { excerptOf } from '../bytes.js';
-import { bufferOf, type Connection, fieldOf, isUnknownCommand, itemsOf } from '../connection.js';
-import type { Input } from '../input.js';
-import type { Calls, Group, GroupList } from '../protocol.js';
-import { keyOf } from './values.js';
+import type { ReplyValue } from '../../native/addon.ts';
+import { excerptOf } from '../bytes.ts';
+import { bufferOf, type Connection, fieldOf, isUnknownCommand, itemsOf } from '../connection.ts';
+import type { Input } from '../input.ts';
+import type { Calls, Group, GroupList } from '../protocol.ts';
+import { keyOf } from './values.ts';
 
 const FIELDS_MAX = 1_000;
 const GROUPS_MAX = 100;

@@ -1,10 +1,10 @@
 /** Reads keys with commands, for a light client and a store on Redis. The server applies its ACL. */
-import { HoldfastError } from '../../base/errors.js';
-import type { ReplyValue } from '../../native/addon.js';
-import type { ValueRow } from '../../native/addon-browse.js';
-import { readsAllKeys } from '../access.js';
-import { bufferOf, type Connection, isDenial, itemsOf, numberOf } from '../connection.js';
-import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { ReplyValue } from '../../native/addon.ts';
+import type { ValueRow } from '../../native/addon-browse.ts';
+import { readsAllKeys } from '../access.ts';
+import { bufferOf, type Connection, isDenial, itemsOf, numberOf } from '../connection.ts';
+import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.ts';
 import {
   type Key,
   type KeyFacts,
@@ -16,7 +16,7 @@ import {
   type RowWindow,
   type Selection,
   type Visit,
-} from './source.js';
+} from './source.ts';
 
 const SCAN_COUNT = 250;
 /** Commands return whole elements, so a page can be much larger than what is shown of it. */

@@ -1,7 +1,7 @@
 /** What the keys screen needs from the memory of this process, or from the server that has the data. */
-import { HoldfastError } from '../../base/errors.js';
-import type { ValueRow } from '../../native/addon-browse.js';
-import type { Database, KeyType } from '../protocol.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { ValueRow } from '../../native/addon-browse.ts';
+import type { Database, KeyType } from '../protocol.ts';
 
 /** Longer names are cut, so that a page of a folder has a limited size. */
 export const NAME_BYTES_MAX = 4_096;

@@ -2,12 +2,12 @@
  * One page of a folder of the prefix tree. Each request reads all keys, and keeps only the entries of its page. So the
  * counts are complete, and the memory does not depend on the number of keys, even if each has a folder of its own.
  */
-import { stopwatchMs } from '../../base/histogram.js';
-import { toBytes, wholeCharacters } from '../bytes.js';
-import type { Input } from '../input.js';
-import { compareNames } from '../natural-order.js';
-import { DELIMITER, type Folder, KEY_TYPES, type KeyEntry, type TreeProgress } from '../protocol.js';
-import { type KeySource, NAME_BYTES_MAX, type Selection, type Visit } from './source.js';
+import { stopwatchMs } from '../../base/histogram.ts';
+import { toBytes, wholeCharacters } from '../bytes.ts';
+import type { Input } from '../input.ts';
+import { compareNames } from '../natural-order.ts';
+import { DELIMITER, type Folder, KEY_TYPES, type KeyEntry, type TreeProgress } from '../protocol.ts';
+import { type KeySource, NAME_BYTES_MAX, type Selection, type Visit } from './source.ts';
 
 const ENTRIES_MAX = 500;
 /** A page ends early when its names have this length together. */

@@ -1,8 +1,8 @@
 /** The requests `key`, `value` and `element`. */
-import { HoldfastError } from '../../base/errors.js';
-import type { ValueRow } from '../../native/addon-browse.js';
-import { excerptOf, toBytes, wholeCharacters } from '../bytes.js';
-import type { Input } from '../input.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { ValueRow } from '../../native/addon-browse.ts';
+import { excerptOf, toBytes, wholeCharacters } from '../bytes.ts';
+import type { Input } from '../input.ts';
 import {
   CHUNK_BYTES,
   type Chunk,
@@ -12,9 +12,9 @@ import {
   PAGE_ROWS,
   type Row,
   type ValuePage,
-} from '../protocol.js';
-import { ownTurn } from './local-source.js';
-import { type Key, type KeySource, NAME_BYTES_MAX, type RowWindow } from './source.js';
+} from '../protocol.ts';
+import { ownTurn } from './local-source.ts';
+import { type Key, type KeySource, NAME_BYTES_MAX, type RowWindow } from './source.ts';
 
 const CELL_BYTES = 1_024;
 /** A cursor of `HSCAN` can return more rows than a page usually has. */

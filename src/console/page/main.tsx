@@ -1,8 +1,8 @@
 /** The page of the console starts here. `tools/bundle-page.mjs` bundles it for the browser. */
 import { render } from 'preact';
-import { App, SCREENS } from './shell/app.js';
-import { stayConnected } from './state/connection.js';
-import { followAddress } from './state/route.js';
+import { App, SCREENS } from './shell/app.tsx';
+import { stayConnected } from './state/connection.ts';
+import { followAddress } from './state/route.ts';
 
 followAddress();
 void stayConnected();

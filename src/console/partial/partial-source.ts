@@ -1,11 +1,11 @@
 /** Reads keys under partial replication. It sends commands, because only some keys are in local memory. */
-import { HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import type { Connection } from '../connection.js';
-import type { KeyRules } from '../keys/key-rules.js';
-import { type NameFilter, PAGE_BYTES_MAX, RemoteSource } from '../keys/remote-source.js';
-import type { Key, KeySource, Rows, RowWindow, Selection, Visit } from '../keys/source.js';
-import { type Database, type KeyType, PAGE_ROWS } from '../protocol.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import type { Connection } from '../connection.ts';
+import type { KeyRules } from '../keys/key-rules.ts';
+import { type NameFilter, PAGE_BYTES_MAX, RemoteSource } from '../keys/remote-source.ts';
+import type { Key, KeySource, Rows, RowWindow, Selection, Visit } from '../keys/source.ts';
+import { type Database, type KeyType, PAGE_ROWS } from '../protocol.ts';
 
 /**
  * The connection has all permissions, and `rules` restricts the user. So the user sees the same keys as in a cluster with

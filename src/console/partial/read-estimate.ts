@@ -1,18 +1,18 @@
 /** Refuses heavy reads in a cluster with partial replication. */
-import { HoldfastError } from '../../base/errors.js';
-import type { Argument } from '../../native/addon.js';
-import { keysOf } from '../../resp-server/reference/requests.js';
-import type { Access } from '../access.js';
-import type { Connection } from '../connection.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { Argument } from '../../native/addon.ts';
+import { keysOf } from '../../resp-server/reference/requests.ts';
+import type { Access } from '../access.ts';
+import type { Connection } from '../connection.ts';
 import {
   readCommandOf,
   refusalOfValues,
   refusalOfWords,
   remoteReadRefusal,
   type ValueSize,
-} from '../keys/heavy-reads.js';
-import { READS } from '../keys/source.js';
-import type { KeyType } from '../protocol.js';
+} from '../keys/heavy-reads.ts';
+import { READS } from '../keys/source.ts';
+import type { KeyType } from '../protocol.ts';
 
 /** Rejects with the first error reply, because a size that is unknown must not count as 0. */
 async function repliesOf(connection: Connection, requests: readonly (readonly Argument[])[]) {

@@ -1,10 +1,10 @@
 /** A call of the application without a result. */
 
-import { copyError, HoldfastError } from '../../base/errors.js';
-import type { ReplyValue } from '../../native/addon.js';
-import { thrownBy } from '../../resp/codec/encode.js';
-import { decodeReply, replyError } from '../../resp/codec/reply.js';
-import type { Connection } from './connection.js';
+import { copyError, HoldfastError } from '../../base/errors.ts';
+import type { ReplyValue } from '../../native/addon.ts';
+import { thrownBy } from '../../resp/codec/encode.ts';
+import { decodeReply, replyError } from '../../resp/codec/reply.ts';
+import type { Connection } from './connection.ts';
 
 /** What a {@link Call} sends and expects. */
 export interface CallOptions {

@@ -4,18 +4,18 @@
  * because it is closing. Another write without a reply is not sent again, because it may have taken effect.
  */
 
-import { backoffMs, type PauseRange } from '../../base/backoff.js';
-import { logBug } from '../../base/bugs.js';
-import { copyError, HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { clearTimeout, queueMicrotask, setTimeout } from '../../base/timers.js';
-import { deferred, Waiters, within } from '../../base/wait.js';
-import type { ReplyValue } from '../../native/addon.js';
-import { replyTimers } from '../../net/reply-timers.js';
-import type { StoreEvents } from '../../status/events.js';
-import { Call, type CallOptions } from './call.js';
-import { Connection } from './connection.js';
-import type { ConnectOptions } from './options.js';
+import { backoffMs, type PauseRange } from '../../base/backoff.ts';
+import { logBug } from '../../base/bugs.ts';
+import { copyError, HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { clearTimeout, queueMicrotask, setTimeout } from '../../base/timers.ts';
+import { deferred, Waiters, within } from '../../base/wait.ts';
+import type { ReplyValue } from '../../native/addon.ts';
+import { replyTimers } from '../../net/reply-timers.ts';
+import type { StoreEvents } from '../../status/events.ts';
+import { Call, type CallOptions } from './call.ts';
+import { Connection } from './connection.ts';
+import type { ConnectOptions } from './options.ts';
 
 const RECONNECT_PAUSES: PauseRange = { minMs: limits.linkRetryMsMin, maxMs: limits.linkRetryMsMax };
 /** Errors of a peer that cannot serve calls. Others may be able to. */

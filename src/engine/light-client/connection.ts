@@ -1,23 +1,23 @@
 /** A light client's connection to a peer's RESP server. */
 
 import { connect, type Socket } from 'node:net';
-import { HoldfastError, protocolError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import type { ReplyValue } from '../../native/addon.js';
-import { parseAddress } from '../../net/address.js';
-import { replyTimers } from '../../net/reply-timers.js';
-import { withKeepAlive } from '../../net/socket-io.js';
-import { connectTo, socketError } from '../../net/tls.js';
-import type { TlsSource } from '../../net/tls-files.js';
-import { isSocketPath } from '../../platform/local-sockets.js';
-import { RespClient } from '../../resp/client/resp-client.js';
-import { OK, thrownBy } from '../../resp/codec/encode.js';
-import { GOODBYE, GOODBYE_AFTER_FAULT } from '../../resp/codec/goodbye.js';
-import { decodeReply, replyError } from '../../resp/codec/reply.js';
-import { ReplySplitter } from '../../resp/codec/reply-splitter.js';
-import { encodeCommand } from '../../resp/codec/request-encoder.js';
-import type { Call } from './call.js';
-import type { ConnectOptions } from './options.js';
+import { HoldfastError, protocolError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import type { ReplyValue } from '../../native/addon.ts';
+import { parseAddress } from '../../net/address.ts';
+import { replyTimers } from '../../net/reply-timers.ts';
+import { withKeepAlive } from '../../net/socket-io.ts';
+import { connectTo, socketError } from '../../net/tls.ts';
+import type { TlsSource } from '../../net/tls-files.ts';
+import { isSocketPath } from '../../platform/local-sockets.ts';
+import { RespClient } from '../../resp/client/resp-client.ts';
+import { OK, thrownBy } from '../../resp/codec/encode.ts';
+import { GOODBYE, GOODBYE_AFTER_FAULT } from '../../resp/codec/goodbye.ts';
+import { decodeReply, replyError } from '../../resp/codec/reply.ts';
+import { ReplySplitter } from '../../resp/codec/reply-splitter.ts';
+import { encodeCommand } from '../../resp/codec/request-encoder.ts';
+import type { Call } from './call.ts';
+import type { ConnectOptions } from './options.ts';
 
 /** The first byte of the line with the id of a wait. */
 const WAIT_ID = 0x28;

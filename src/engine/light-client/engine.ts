@@ -2,28 +2,28 @@
 
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
-import { HoldfastError, storeClosed } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { queueMicrotask } from '../../base/timers.js';
-import { within } from '../../base/wait.js';
-import type { Executor, Request } from '../../commands/executor.js';
-import type { Sources } from '../../commands/feeds/sources.js';
-import { checkArgumentBytes } from '../../commands/request-size.js';
-import type { Argument, ReplyValue } from '../../native/addon.js';
-import { replyTimers } from '../../net/reply-timers.js';
-import { errorOfLine } from '../../resp/codec/reply.js';
-import { encodeCommand, encodeTransaction } from '../../resp/codec/request-encoder.js';
-import type { StoreEvents } from '../../status/events.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { Engine, RemoteData } from '../engine.js';
-import { type LoadOptions, type LoadResult, loadKeys } from '../load.js';
-import { LightClient } from './client.js';
-import { dial, prepare } from './connection.js';
-import type { ConnectOptions } from './options.js';
-import { lightSources } from './sources.js';
-import { Waits } from './waits.js';
+import { HoldfastError, storeClosed } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { queueMicrotask } from '../../base/timers.ts';
+import { within } from '../../base/wait.ts';
+import type { Executor, Request } from '../../commands/executor.ts';
+import type { Sources } from '../../commands/feeds/sources.ts';
+import { checkArgumentBytes } from '../../commands/request-size.ts';
+import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { replyTimers } from '../../net/reply-timers.ts';
+import { errorOfLine } from '../../resp/codec/reply.ts';
+import { encodeCommand, encodeTransaction } from '../../resp/codec/request-encoder.ts';
+import type { StoreEvents } from '../../status/events.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { Engine, RemoteData } from '../engine.ts';
+import { type LoadOptions, type LoadResult, loadKeys } from '../load.ts';
+import { LightClient } from './client.ts';
+import { dial, prepare } from './connection.ts';
+import type { ConnectOptions } from './options.ts';
+import { lightSources } from './sources.ts';
+import { Waits } from './waits.ts';
 
-export { checkConnectOptions } from './options.js';
+export { checkConnectOptions } from './options.ts';
 
 /** Waits for `opening`, until `openTimeoutMs` has passed or the signal is aborted. */
 export function openWithin(

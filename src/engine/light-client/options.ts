@@ -1,13 +1,13 @@
 /** Checks the options of a light client, and of a store on Redis. `options/table.ts` has their rows. */
 
-import { text } from '../../base/option-checks.js';
-import { formatAddress } from '../../net/address.js';
-import type { TlsSource } from '../../net/tls-files.js';
-import type { OpenOptions } from '../../options/open.js';
-import { type Checked, checkValues, isSet, refusedNames } from '../../options/rows.js';
-import { OPTIONS } from '../../options/table.js';
-import { checkClientTls } from '../../options/tls.js';
-import { isRedisAddress, parseRedisAddress } from '../../resp/client/redis-address.js';
+import { text } from '../../base/option-checks.ts';
+import { formatAddress } from '../../net/address.ts';
+import type { TlsSource } from '../../net/tls-files.ts';
+import type { OpenOptions } from '../../options/open.ts';
+import { type Checked, checkValues, isSet, refusedNames } from '../../options/rows.ts';
+import { OPTIONS } from '../../options/table.ts';
+import { checkClientTls } from '../../options/tls.ts';
+import { isRedisAddress, parseRedisAddress } from '../../resp/client/redis-address.ts';
 
 type Values = Checked<typeof OPTIONS, 'connect' | 'redis'>;
 

@@ -1,10 +1,10 @@
 /** The messages and changes of a light client. Each feed has its own connection, and reconnects until it is closed. */
 
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { clearInterval, setInterval } from '../../base/timers.js';
-import { Inbox } from '../../commands/feeds/inbox.js';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { clearInterval, setInterval } from '../../base/timers.ts';
+import { Inbox } from '../../commands/feeds/inbox.ts';
 import {
   endOfPage,
   type MessageSource,
@@ -12,13 +12,13 @@ import {
   type PageSource,
   type Sources,
   type Subscribing,
-} from '../../commands/feeds/sources.js';
-import type { Argument, ReplyValue } from '../../native/addon.js';
-import { decodeMessages } from '../../resp/codec/reply.js';
-import { encodeCommand } from '../../resp/codec/request-encoder.js';
-import type { Call } from './call.js';
-import { LightClient, type LightClientEvents } from './client.js';
-import type { ConnectOptions } from './options.js';
+} from '../../commands/feeds/sources.ts';
+import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { decodeMessages } from '../../resp/codec/reply.ts';
+import { encodeCommand } from '../../resp/codec/request-encoder.ts';
+import type { Call } from './call.ts';
+import { LightClient, type LightClientEvents } from './client.ts';
+import type { ConnectOptions } from './options.ts';
 
 /** How often a feed checks that its peer reaches a leader. If not, it connects to the next address. */
 const PROBE_EVERY_MS = 2_000;

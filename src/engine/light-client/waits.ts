@@ -1,14 +1,14 @@
 /** Runs the blocking commands of a light client. The peer waits, and this process can end the wait. */
 
-import { copyError, type HoldfastError } from '../../base/errors.js';
-import { unwatchAbort, watchAbort } from '../../base/wait.js';
-import { parseBlocking } from '../../commands/blocking/blocking-request.js';
-import { LongTimer } from '../../commands/blocking/long-timer.js';
-import { requestOf } from '../../commands/client-api.js';
-import type { AttemptRunner, BlockingExecutor, Request, WaitEnd } from '../../commands/executor.js';
-import type { Argument, ReplyValue } from '../../native/addon.js';
-import { encodeCommand } from '../../resp/codec/request-encoder.js';
-import type { LightClient } from './client.js';
+import { copyError, type HoldfastError } from '../../base/errors.ts';
+import { unwatchAbort, watchAbort } from '../../base/wait.ts';
+import { parseBlocking } from '../../commands/blocking/blocking-request.ts';
+import { LongTimer } from '../../commands/blocking/long-timer.ts';
+import { requestOf } from '../../commands/client-api.ts';
+import type { AttemptRunner, BlockingExecutor, Request, WaitEnd } from '../../commands/executor.ts';
+import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { encodeCommand } from '../../resp/codec/request-encoder.ts';
+import type { LightClient } from './client.ts';
 
 /** Why this process has ended a wait: an error to throw, or `null` for its timeout. */
 type Ending = { readonly error: unknown } | null;

@@ -1,6 +1,6 @@
 /** Whether the moves of shards, for which a change of the members waits, still advance. */
 
-import type { PendingMoves } from '../../status/partial.js';
+import type { PendingMoves } from '../../status/partial.ts';
 
 /** A transfer is repeated after a change of the leader or a lost connection. More repetitions mean that it always fails. */
 export const TRANSFERS_PER_MOVE_MAX = 3;

@@ -1,16 +1,16 @@
 import type { Duplex } from 'node:stream';
-import { backOff } from '../../base/backoff.js';
-import { HoldfastError, storeClosed } from '../../base/errors.js';
-import type { Executor } from '../../commands/executor.js';
-import type { Sources } from '../../commands/feeds/sources.js';
-import { parseRedisAddress, redisLabel } from '../../resp/client/redis-address.js';
-import type { Engine, RemoteData } from '../engine.js';
-import { openWithin } from '../light-client/engine.js';
-import type { ConnectOptions } from '../light-client/options.js';
-import { RedisExecutor } from './executor.js';
-import { type Destination, isRepeatable, isTimeout, RedisServers } from './servers.js';
-import { RedisSubscription } from './subscription.js';
-import { RedisWaits } from './waits.js';
+import { backOff } from '../../base/backoff.ts';
+import { HoldfastError, storeClosed } from '../../base/errors.ts';
+import type { Executor } from '../../commands/executor.ts';
+import type { Sources } from '../../commands/feeds/sources.ts';
+import { parseRedisAddress, redisLabel } from '../../resp/client/redis-address.ts';
+import type { Engine, RemoteData } from '../engine.ts';
+import { openWithin } from '../light-client/engine.ts';
+import type { ConnectOptions } from '../light-client/options.ts';
+import { RedisExecutor } from './executor.ts';
+import { type Destination, isRepeatable, isTimeout, RedisServers } from './servers.ts';
+import { RedisSubscription } from './subscription.ts';
+import { RedisWaits } from './waits.ts';
 
 /** A store that keeps its data in Redis, Valkey or a Redis Cluster. The servers run all commands. */
 export class RedisEngine implements Engine, RemoteData {

@@ -1,10 +1,10 @@
 /** Converts requests to commands that Redis 7.0 has. */
 
-import { HoldfastError } from '../../base/errors.js';
-import { copyArgv, type Request } from '../../commands/executor.js';
-import { checkArgumentBytes } from '../../commands/request-size.js';
-import { native } from '../../native/addon.js';
-import type { Argv, Exchange } from './link.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { copyArgv, type Request } from '../../commands/executor.ts';
+import { checkArgumentBytes } from '../../commands/request-size.ts';
+import { native } from '../../native/addon.ts';
+import type { Argv, Exchange } from './link.ts';
 
 const IF_EQUAL = "if redis.call('GET', KEYS[1]) == ARGV[1] then";
 const SET_IF_EQUAL = `${IF_EQUAL} return redis.call('SET', KEYS[1], unpack(ARGV, 2)) end`;

@@ -1,14 +1,14 @@
 /** Runs the requests of the client API on Redis. */
 
 import { randomInt } from 'node:crypto';
-import type { Executor, Request, Watch } from '../../commands/executor.js';
-import * as shape from '../../commands/shapes.js';
-import type { ReplyValue } from '../../native/addon.js';
-import { errorOfLine } from '../../resp/codec/reply.js';
-import { atomic, keysOf, single } from './exchange.js';
-import type { RedisServers } from './servers.js';
-import type { RedisWaits } from './waits.js';
-import { RedisWatch } from './watch.js';
+import type { Executor, Request, Watch } from '../../commands/executor.ts';
+import * as shape from '../../commands/shapes.ts';
+import type { ReplyValue } from '../../native/addon.ts';
+import { errorOfLine } from '../../resp/codec/reply.ts';
+import { atomic, keysOf, single } from './exchange.ts';
+import type { RedisServers } from './servers.ts';
+import type { RedisWaits } from './waits.ts';
+import { RedisWatch } from './watch.ts';
 
 /** A `SCAN` cursor in a cluster is the master's own cursor times this number, plus the index of the master. */
 const MASTERS_MAX = 16_384n;

@@ -3,16 +3,16 @@
  * because it carries each call of the application, and has to notice messages and a closed socket while no call is pending.
  */
 import type { Redis } from 'ioredis';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf, isError, messageOf } from '../../base/kinds.js';
-import { checkPackageVersion } from '../../base/optional-packages.js';
-import { nextTick } from '../../base/timers.js';
-import type { Argument, ReplyValue } from '../../native/addon.js';
-import { replyTimers } from '../../net/reply-timers.js';
-import { serverNameOf } from '../../net/tls.js';
-import { type RedisAddress, redisLabel } from '../../resp/client/redis-address.js';
-import { type ConnectLimits, failureOf, inTime } from '../../resp/client/redis-client.js';
-import { errorOfLine, integer, tooLong } from '../../resp/codec/reply.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf, isError, messageOf } from '../../base/kinds.ts';
+import { checkPackageVersion } from '../../base/optional-packages.ts';
+import { nextTick } from '../../base/timers.ts';
+import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { replyTimers } from '../../net/reply-timers.ts';
+import { serverNameOf } from '../../net/tls.ts';
+import { type RedisAddress, redisLabel } from '../../resp/client/redis-address.ts';
+import { type ConnectLimits, failureOf, inTime } from '../../resp/client/redis-client.ts';
+import { errorOfLine, integer, tooLong } from '../../resp/codec/reply.ts';
 
 /** Idle time before TCP probes, by which blocked calls and subscriptions notice a dead server. */
 const KEEP_ALIVE_MS = 10_000;

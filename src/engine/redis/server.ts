@@ -1,10 +1,10 @@
 /** The connections to one Redis server. */
 
-import { detached } from '../../base/async-context.js';
-import { HoldfastError } from '../../base/errors.js';
-import { type RedisAddress, redisLabel } from '../../resp/client/redis-address.js';
-import type { ConnectLimits } from '../../resp/client/redis-client.js';
-import { RedisLink } from './link.js';
+import { detached } from '../../base/async-context.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { type RedisAddress, redisLabel } from '../../resp/client/redis-address.ts';
+import type { ConnectLimits } from '../../resp/client/redis-client.ts';
+import { RedisLink } from './link.ts';
 
 /** A tenth of the default `maxclients` of Redis. */
 const BORROWED_MAX = 1000;

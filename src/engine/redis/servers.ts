@@ -3,18 +3,18 @@
  * ioredis does not fit: it repeats writes after a lost connection, and has no exclusive connections.
  */
 
-import { backOff } from '../../base/backoff.js';
-import { isBug, logBug } from '../../base/bugs.js';
-import { copyError, HoldfastError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { performance } from '../../base/timers.js';
-import { Waiters, within } from '../../base/wait.js';
-import { type Argument, native, type ReplyValue } from '../../native/addon.js';
-import { type RedisAddress, redisLabel, serverAt } from '../../resp/client/redis-address.js';
-import { isRedirection, SlotMap, slotRanges } from '../../resp/client/redis-slots.js';
-import { isTemporaryForCall } from '../../resp/client/temporary-errors.js';
-import type { Exchange, RedisLink } from './link.js';
-import { RedisServer } from './server.js';
+import { backOff } from '../../base/backoff.ts';
+import { isBug, logBug } from '../../base/bugs.ts';
+import { copyError, HoldfastError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { performance } from '../../base/timers.ts';
+import { Waiters, within } from '../../base/wait.ts';
+import { type Argument, native, type ReplyValue } from '../../native/addon.ts';
+import { type RedisAddress, redisLabel, serverAt } from '../../resp/client/redis-address.ts';
+import { isRedirection, SlotMap, slotRanges } from '../../resp/client/redis-slots.ts';
+import { isTemporaryForCall } from '../../resp/client/temporary-errors.ts';
+import type { Exchange, RedisLink } from './link.ts';
+import { RedisServer } from './server.ts';
 
 /** Whether a request has had no effect, and can succeed later or on another server. */
 export function isRepeatable(error: unknown): error is HoldfastError {

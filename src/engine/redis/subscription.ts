@@ -1,11 +1,11 @@
 /** A subscription on a connection of its own. It subscribes again if the connection closes. */
 
-import type { Message } from '../../commands/feeds/feed.js';
-import { Inbox } from '../../commands/feeds/inbox.js';
-import { type MessageSource, messageOfPush, type Subscribing } from '../../commands/feeds/sources.js';
-import type { Bulk } from '../../commands/variants.js';
-import { decode, type RedisLink } from './link.js';
-import { isRepeatable, isTimeout, type RedisServers } from './servers.js';
+import type { Message } from '../../commands/feeds/feed.ts';
+import { Inbox } from '../../commands/feeds/inbox.ts';
+import { type MessageSource, messageOfPush, type Subscribing } from '../../commands/feeds/sources.ts';
+import type { Bulk } from '../../commands/variants.ts';
+import { decode, type RedisLink } from './link.ts';
+import { isRepeatable, isTimeout, type RedisServers } from './servers.ts';
 
 export class RedisSubscription implements MessageSource {
   readonly #servers: RedisServers;

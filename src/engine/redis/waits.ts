@@ -1,18 +1,18 @@
 /** Blocking commands. Each one waits on a connection of its own. */
 
-import { backOff } from '../../base/backoff.js';
-import { logBug } from '../../base/bugs.js';
-import type { HoldfastError } from '../../base/errors.js';
-import { performance } from '../../base/timers.js';
-import { unwatchAbort, watchAbort } from '../../base/wait.js';
-import { parseBlocking } from '../../commands/blocking/blocking-request.js';
-import { requestOf } from '../../commands/client-api.js';
-import type { AttemptRunner, BlockingExecutor, Request, WaitEnd } from '../../commands/executor.js';
-import type { ReplyValue } from '../../native/addon.js';
-import { single } from './exchange.js';
-import type { Exchange } from './link.js';
-import type { RedisServer } from './server.js';
-import type { Destination, RedisServers } from './servers.js';
+import { backOff } from '../../base/backoff.ts';
+import { logBug } from '../../base/bugs.ts';
+import type { HoldfastError } from '../../base/errors.ts';
+import { performance } from '../../base/timers.ts';
+import { unwatchAbort, watchAbort } from '../../base/wait.ts';
+import { parseBlocking } from '../../commands/blocking/blocking-request.ts';
+import { requestOf } from '../../commands/client-api.ts';
+import type { AttemptRunner, BlockingExecutor, Request, WaitEnd } from '../../commands/executor.ts';
+import type { ReplyValue } from '../../native/addon.ts';
+import { single } from './exchange.ts';
+import type { Exchange } from './link.ts';
+import type { RedisServer } from './server.ts';
+import type { Destination, RedisServers } from './servers.ts';
 
 export class RedisWaits implements BlockingExecutor {
   readonly #servers: RedisServers;

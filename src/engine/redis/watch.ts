@@ -1,12 +1,12 @@
 /** `WATCH` on a connection of its own. A lost connection or a moved slot counts as a conflict. */
 
-import { logBug } from '../../base/bugs.js';
-import type { Request, Watch } from '../../commands/executor.js';
-import { items } from '../../commands/shapes.js';
-import type { Argument, ReplyValue } from '../../native/addon.js';
-import { atomic, keysOf } from './exchange.js';
-import type { Exchange, RedisLink } from './link.js';
-import { type Destination, isRepeatable, type RedisServers } from './servers.js';
+import { logBug } from '../../base/bugs.ts';
+import type { Request, Watch } from '../../commands/executor.ts';
+import { items } from '../../commands/shapes.ts';
+import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { atomic, keysOf } from './exchange.ts';
+import type { Exchange, RedisLink } from './link.ts';
+import { type Destination, isRepeatable, type RedisServers } from './servers.ts';
 
 interface Watching extends Destination {
   readonly link: RedisLink;

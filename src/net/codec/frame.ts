@@ -9,9 +9,9 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { protocolError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { ByteWriter, wordAt } from '../../disk/byte-cursor.js';
+import { protocolError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { ByteWriter, wordAt } from '../../disk/byte-cursor.ts';
 
 /** Version of the header. Another one ends the connection. A new layout of a body needs a new kind (rule V6). */
 export const frameVersion = 1;

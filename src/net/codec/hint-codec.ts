@@ -3,9 +3,9 @@
  *
  *     body: u8 type | u32 cursor | u32 next | hint*
  */
-import { protocolError } from '../../base/errors.js';
-import { ByteReader } from '../../disk/byte-cursor.js';
-import { beginFrame, endFrame, FrameKind } from './frame.js';
+import { protocolError } from '../../base/errors.ts';
+import { ByteReader } from '../../disk/byte-cursor.ts';
+import { beginFrame, endFrame, FrameKind } from './frame.ts';
 
 /** Other versions know the positions in this list. */
 export const HINT_TYPES = ['poll', 'reads', 'copy', 'page'] as const;

@@ -1,6 +1,6 @@
-import { protocolError } from '../../base/errors.js';
-import { boolean, objectOf, optional, type Shape, string } from '../../base/json-shape.js';
-import { encodeFrame, type FrameKind, noShard } from './frame.js';
+import { protocolError } from '../../base/errors.ts';
+import { boolean, objectOf, optional, type Shape, string } from '../../base/json-shape.ts';
+import { encodeFrame, type FrameKind, noShard } from './frame.ts';
 
 /** Encodes a frame with a JSON body. */
 export function encodeJson(kind: FrameKind, value: unknown): Buffer {

@@ -1,5 +1,5 @@
-import type { ByteReader, ByteWriter } from '../../disk/byte-cursor.js';
-import type { MemberId } from '../../raft/types.js';
+import type { ByteReader, ByteWriter } from '../../disk/byte-cursor.ts';
+import type { MemberId } from '../../raft/types.ts';
 
 const HALF = 2 ** 32;
 

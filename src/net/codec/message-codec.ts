@@ -4,12 +4,12 @@
  * Of `append` and `appendReply`, only the envelope is read here. The rest belongs to `native/src/log/frames.rs`.
  */
 
-import { protocolError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { ByteReader, type ByteWriter } from '../../disk/byte-cursor.js';
-import type { EntryId, Heartbeat, HeartbeatReply, Message } from '../../raft/types.js';
-import { beginFrame, encodeFrame, endFrame, FrameKind, noShard } from './frame.js';
-import { memberIdBytes, readMemberId, writeMemberId } from './member-id.js';
+import { protocolError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { ByteReader, type ByteWriter } from '../../disk/byte-cursor.ts';
+import type { EntryId, Heartbeat, HeartbeatReply, Message } from '../../raft/types.ts';
+import { beginFrame, encodeFrame, endFrame, FrameKind, noShard } from './frame.ts';
+import { memberIdBytes, readMemberId, writeMemberId } from './member-id.ts';
 
 type MessageType = Message['type'];
 type MessageOf<T extends MessageType> = Extract<Message, { type: T }>;

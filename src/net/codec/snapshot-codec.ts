@@ -3,10 +3,10 @@
  * S4).
  */
 
-import { ByteReader } from '../../disk/byte-cursor.js';
-import type { EntryId, MemberId, Term } from '../../raft/types.js';
-import { beginFrame, endFrame, FrameKind } from './frame.js';
-import { memberIdBytes, readMemberId, writeMemberId } from './member-id.js';
+import { ByteReader } from '../../disk/byte-cursor.ts';
+import type { EntryId, MemberId, Term } from '../../raft/types.ts';
+import { beginFrame, endFrame, FrameKind } from './frame.ts';
+import { memberIdBytes, readMemberId, writeMemberId } from './member-id.ts';
 
 /** Announces a snapshot. A newer offer of the same leader cancels the current transfer. */
 export interface SnapshotOffer {

@@ -7,7 +7,7 @@
  * recovery only moves forward: it resumes at a term and index above any that the previous generation can have reached.
  * Every other process is then an ordinary lagging follower, and a snapshot replaces its state.
  */
-import type { EntryId, Term } from '../types.js';
+import type { EntryId, Term } from '../types.ts';
 
 /**
  * The size of the range of terms and indexes (generation) that a shard jumps to when it recovers from quorum loss: 30

@@ -1,8 +1,8 @@
-import type { Core } from '../core.js';
-import { Hosting } from '../hosting.js';
-import { Condition, Supply } from '../native-log.js';
-import type { Progress } from '../progress.js';
-import type { EntryId, FollowerStatus, HeartbeatReply, LogIndex, Milliseconds } from '../types.js';
+import type { Core } from '../core.ts';
+import { Hosting } from '../hosting.ts';
+import { Condition, Supply } from '../native-log.ts';
+import type { Progress } from '../progress.ts';
+import type { EntryId, FollowerStatus, HeartbeatReply, LogIndex, Milliseconds } from '../types.ts';
 
 /**
  * A process drops its data only after it has neither requested nor received entries for this long. A leader that still

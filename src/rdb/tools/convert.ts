@@ -1,13 +1,13 @@
-import type { NativeRdbConvertOptions } from '../../native/addon.js';
-import { checkOptions, listenerOf } from '../options.js';
-import { checkVersion, DEFAULT_RDB_VERSION } from '../save.js';
-import { openSource, pathOf, type RdbSource } from '../source.js';
-import type { SkipUnsupported, UnsupportedKeys } from '../unsupported.js';
-import { runWatched, type Watched } from '../watched.js';
-import { checkSelection, type KeySelection } from './selection.js';
-import { openTarget, type RdbTarget } from './target.js';
-import { toolWork } from './tasks.js';
-import { convertFrom } from './tools.js';
+import type { NativeRdbConvertOptions } from '../../native/addon.ts';
+import { checkOptions, listenerOf } from '../options.ts';
+import { checkVersion, DEFAULT_RDB_VERSION } from '../save.ts';
+import { openSource, pathOf, type RdbSource } from '../source.ts';
+import type { SkipUnsupported, UnsupportedKeys } from '../unsupported.ts';
+import { runWatched, type Watched } from '../watched.ts';
+import { checkSelection, type KeySelection } from './selection.ts';
+import { openTarget, type RdbTarget } from './target.ts';
+import { toolWork } from './tasks.ts';
+import { convertFrom } from './tools.ts';
 
 /** Options for {@link convertRdb}. */
 export interface ConvertOptions extends KeySelection, Watched, SkipUnsupported {

@@ -1,5 +1,5 @@
-import { HoldfastError } from '../../base/errors.js';
-import { FACT, FactReader, KEY_FLAG } from '../facts.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { FACT, FactReader, KEY_FLAG } from '../facts.ts';
 import type {
   RdbBytes,
   RdbConsumer,
@@ -14,7 +14,7 @@ import type {
   RdbStream,
   RdbStreamEntry,
   RdbTyped,
-} from './shapes.js';
+} from './shapes.ts';
 
 /** What to do with a value that exceeds `valueBytesMax`. */
 export type Oversized = 'error' | 'omit' | 'parts';

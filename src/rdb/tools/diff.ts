@@ -1,12 +1,12 @@
 import { tmpdir } from 'node:os';
-import { native } from '../../native/addon.js';
-import { checkOptions, listenerOf } from '../options.js';
-import { pieces } from '../pieces.js';
-import { openSource, pathOf, type RdbSource } from '../source.js';
-import type { Watched } from '../watched.js';
-import type { RdbBytes } from './shapes.js';
-import { toolWork } from './tasks.js';
-import { diffFrom } from './tools.js';
+import { native } from '../../native/addon.ts';
+import { checkOptions, listenerOf } from '../options.ts';
+import { pieces } from '../pieces.ts';
+import { openSource, pathOf, type RdbSource } from '../source.ts';
+import type { Watched } from '../watched.ts';
+import type { RdbBytes } from './shapes.ts';
+import { toolWork } from './tasks.ts';
+import { diffFrom } from './tools.ts';
 
 /** Options for {@link diffRdb}. */
 export interface DiffOptions extends Watched {

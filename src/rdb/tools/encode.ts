@@ -1,9 +1,9 @@
 /** Converts keys to facts for the native writer. */
 
 import { isMap, isUint8Array } from 'node:util/types';
-import { whole } from '../../base/option-checks.js';
-import { FACT, type FactWriter, KEY_FLAG } from '../facts.js';
-import type { RdbCount, RdbGroup, RdbStream, RdbWritten, RdbWrittenField, RdbWrittenKey } from './shapes.js';
+import { whole } from '../../base/option-checks.ts';
+import { FACT, type FactWriter, KEY_FLAG } from '../facts.ts';
+import type { RdbCount, RdbGroup, RdbStream, RdbWritten, RdbWrittenField, RdbWrittenKey } from './shapes.ts';
 
 /** An RDB type for each type of value. The native writer selects the encoding for the version. */
 const TYPE_BYTES: Readonly<Record<RdbWrittenKey['type'], number>> = {

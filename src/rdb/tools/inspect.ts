@@ -1,9 +1,9 @@
-import { whole } from '../../base/option-checks.js';
-import { checkOptions, listenerOf } from '../options.js';
-import { openSource, pathOf, type RdbSource } from '../source.js';
-import { runWatched, type Watched } from '../watched.js';
-import { toolWork } from './tasks.js';
-import { inspectFrom } from './tools.js';
+import { whole } from '../../base/option-checks.ts';
+import { checkOptions, listenerOf } from '../options.ts';
+import { openSource, pathOf, type RdbSource } from '../source.ts';
+import { runWatched, type Watched } from '../watched.ts';
+import { toolWork } from './tasks.ts';
+import { inspectFrom } from './tools.ts';
 
 /** Options for {@link inspectRdb}. */
 export interface InspectOptions extends Watched {

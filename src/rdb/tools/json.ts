@@ -1,10 +1,10 @@
 import { tmpdir } from 'node:os';
-import { checkOptions, listenerOf } from '../options.js';
-import { pieces } from '../pieces.js';
-import { openSource, pathOf, type RdbSource } from '../source.js';
-import type { Watched } from '../watched.js';
-import { toolWork } from './tasks.js';
-import { jsonFrom } from './tools.js';
+import { checkOptions, listenerOf } from '../options.ts';
+import { pieces } from '../pieces.ts';
+import { openSource, pathOf, type RdbSource } from '../source.ts';
+import type { Watched } from '../watched.ts';
+import { toolWork } from './tasks.ts';
+import { jsonFrom } from './tools.ts';
 
 /** Options for {@link rdbJson}. */
 export interface JsonOptions extends Watched {

@@ -1,12 +1,12 @@
-import { whole } from '../../base/option-checks.js';
-import { native } from '../../native/addon.js';
-import { asFailure } from '../corrupt.js';
-import { checkOptions, listenerOf } from '../options.js';
-import { type OpenSource, openFile, openSource, pathOf, type RdbSource } from '../source.js';
-import type { SkipUnsupported, UnsupportedKeys } from '../unsupported.js';
-import type { Watched } from '../watched.js';
-import { type DecodeOptions, Decoder, type Oversized } from './decode.js';
-import type { RdbBytes, RdbKey, RdbOmittedKey } from './shapes.js';
+import { whole } from '../../base/option-checks.ts';
+import { native } from '../../native/addon.ts';
+import { asFailure } from '../corrupt.ts';
+import { checkOptions, listenerOf } from '../options.ts';
+import { type OpenSource, openFile, openSource, pathOf, type RdbSource } from '../source.ts';
+import type { SkipUnsupported, UnsupportedKeys } from '../unsupported.ts';
+import type { Watched } from '../watched.ts';
+import { type DecodeOptions, Decoder, type Oversized } from './decode.ts';
+import type { RdbBytes, RdbKey, RdbOmittedKey } from './shapes.ts';
 
 /** Options for {@link readRdb}. */
 export interface ReadOptions extends Watched, SkipUnsupported {

@@ -1,8 +1,8 @@
 /** Options that select and rename keys, shared by several functions. */
 
 import { isUint8Array } from 'node:util/types';
-import { whole } from '../../base/option-checks.js';
-import { type KeyFilter, RDB_TYPES, type RdbType } from '../filter.js';
+import { whole } from '../../base/option-checks.ts';
+import { type KeyFilter, RDB_TYPES, type RdbType } from '../filter.ts';
 
 /** The highest database number. */
 const DATABASE_MAX = 2 ** 31 - 1;

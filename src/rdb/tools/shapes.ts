@@ -1,5 +1,5 @@
 /** Types for the keys and values of an RDB file. */
-import type { RdbType } from '../filter.js';
+import type { RdbType } from '../filter.ts';
 
 /** A string, or a Buffer, depending on the `strings` option. */
 export type RdbBytes = Buffer | string;

@@ -1,12 +1,12 @@
 /** Opens the targets of RDB files. */
 import { open } from 'node:fs/promises';
 import type { Writable } from 'node:stream';
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { writerWithHeadroom } from '../../disk/log-headroom.js';
-import { NewFile, ofFile } from '../../platform/new-file.js';
-import { asFailure } from '../corrupt.js';
-import { pathOf } from '../source.js';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { writerWithHeadroom } from '../../disk/log-headroom.ts';
+import { NewFile, ofFile } from '../../platform/new-file.ts';
+import { asFailure } from '../corrupt.ts';
+import { pathOf } from '../source.ts';
 
 /**
  * A path or a stream. The file at the path is replaced when the new one is complete and synced, and its permissions are

@@ -1,8 +1,8 @@
 /** The tools as work for threads of the pool. Tasks must support structured clone. */
 import { fileURLToPath } from 'node:url';
-import type { NativeRdbConvertOptions } from '../../native/addon.js';
-import type { Work } from '../jobs.js';
-import type { InspectToolOptions } from './tools.js';
+import type { NativeRdbConvertOptions } from '../../native/addon.ts';
+import type { Work } from '../jobs.ts';
+import type { InspectToolOptions } from './tools.ts';
 
 /** A tool and its files. */
 export type Task =

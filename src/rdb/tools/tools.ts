@@ -1,10 +1,10 @@
 /** Runs the native RDB tools on any thread: reads the sources, and writes the results. */
-import { type NativeRdbConvertOptions, native } from '../../native/addon.js';
-import { step } from '../corrupt.js';
-import { feed, type Listener, type OpenSource } from '../source.js';
-import type { Converted } from './convert.js';
-import type { InspectOptions, Report } from './inspect.js';
-import type { OpenTarget } from './target.js';
+import { type NativeRdbConvertOptions, native } from '../../native/addon.ts';
+import { step } from '../corrupt.ts';
+import { feed, type Listener, type OpenSource } from '../source.ts';
+import type { Converted } from './convert.ts';
+import type { InspectOptions, Report } from './inspect.ts';
+import type { OpenTarget } from './target.ts';
 
 /** The options of `inspectRdb` that the native tool needs, with their defaults. */
 export type InspectToolOptions = Required<Pick<InspectOptions, 'biggest' | 'slots'>>;

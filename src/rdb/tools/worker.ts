@@ -1,9 +1,9 @@
-import { type Client, serve } from '../job-thread.js';
-import type { Job } from '../jobs.js';
-import { openFile } from '../source.js';
-import { openNewFile } from './target.js';
-import type { Task } from './tasks.js';
-import { convertFrom, diffFrom, inspectFrom, jsonFrom } from './tools.js';
+import { type Client, serve } from '../job-thread.ts';
+import type { Job } from '../jobs.ts';
+import { openFile } from '../source.ts';
+import { openNewFile } from './target.ts';
+import type { Task } from './tasks.ts';
+import { convertFrom, diffFrom, inspectFrom, jsonFrom } from './tools.ts';
 
 async function run(task: Task, client: Client): Promise<unknown> {
   const { signal } = client;

@@ -1,16 +1,16 @@
 import { tmpdir } from 'node:os';
-import { isBytes, isMisuse } from '../../base/kinds.js';
-import { nextTurn } from '../../base/timers.js';
-import { native } from '../../native/addon.js';
-import { asFailure } from '../corrupt.js';
-import { FACT, FactWriter } from '../facts.js';
-import { checkOptions } from '../options.js';
-import { checkVersion, DEFAULT_RDB_VERSION } from '../save.js';
-import { pathOf } from '../source.js';
-import type { Watched } from '../watched.js';
-import { writeHead, writeValue } from './encode.js';
-import type { RdbWrittenKey } from './shapes.js';
-import { type OpenTarget, openTarget, type RdbTarget } from './target.js';
+import { isBytes, isMisuse } from '../../base/kinds.ts';
+import { nextTurn } from '../../base/timers.ts';
+import { native } from '../../native/addon.ts';
+import { asFailure } from '../corrupt.ts';
+import { FACT, FactWriter } from '../facts.ts';
+import { checkOptions } from '../options.ts';
+import { checkVersion, DEFAULT_RDB_VERSION } from '../save.ts';
+import { pathOf } from '../source.ts';
+import type { Watched } from '../watched.ts';
+import { writeHead, writeValue } from './encode.ts';
+import type { RdbWrittenKey } from './shapes.ts';
+import { type OpenTarget, openTarget, type RdbTarget } from './target.ts';
 
 /** Options for {@link writeRdb}. */
 export interface WriteOptions extends Watched {

@@ -3,13 +3,13 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { logBug } from '../../base/bugs.js';
-import { REDACTED } from '../../base/errors.js';
-import { rename } from '../../platform/files.js';
-import { writePrivate } from '../../platform/private-files.js';
-import { removeLeftFiles } from '../../platform/temporary-files.js';
-import { array, bulk, error, integer, nil, OK, record, set } from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
+import { logBug } from '../../base/bugs.ts';
+import { REDACTED } from '../../base/errors.ts';
+import { rename } from '../../platform/files.ts';
+import { writePrivate } from '../../platform/private-files.ts';
+import { removeLeftFiles } from '../../platform/temporary-files.ts';
+import { array, bulk, error, integer, nil, OK, record, set } from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
 import {
   type CommandTable,
   excerpt,
@@ -18,10 +18,10 @@ import {
   NOT_INTEGER,
   wrongArity,
   wrongSubcommand,
-} from '../command.js';
-import { CATALOG } from '../reference/catalog.js';
-import { descriptionOf } from '../reference/requests.js';
-import { Permissions } from '../users/permissions.js';
+} from '../command.ts';
+import { CATALOG } from '../reference/catalog.ts';
+import { descriptionOf } from '../reference/requests.ts';
+import { Permissions } from '../users/permissions.ts';
 import {
   CATEGORIES,
   describeSelector,
@@ -30,10 +30,10 @@ import {
   RuleError,
   SEPARATOR,
   type User,
-} from '../users/rules.js';
-import { readUsers } from '../users/setup.js';
-import { describeDenial, disconnectDenied, shareUsers } from './gate.js';
-import { showLog } from './log.js';
+} from '../users/rules.ts';
+import { readUsers } from '../users/setup.ts';
+import { describeDenial, disconnectDenied, shareUsers } from './gate.ts';
+import { showLog } from './log.ts';
 
 const PASSWORD_BITS_MAX = 4096;
 const NO_FILE = error(

@@ -1,18 +1,18 @@
 /** Logs clients in, and refuses the requests that their users may not run. */
 
-import { REDACTED } from '../../base/errors.js';
-import { within } from '../../base/wait.js';
-import type { Denial } from '../../native/addon-activity.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
-import { excerpt, nameOf, SYNTAX_ERROR } from '../command.js';
-import type { Gate } from '../gate.js';
-import { descriptionOf } from '../reference/requests.js';
-import { onEveryThread } from '../threads.js';
-import type { Permissions } from '../users/permissions.js';
-import type { UsersChange } from '../users/shared-users.js';
-import { TRUSTED } from '../users/users.js';
-import { logDenial } from './log.js';
+import { REDACTED } from '../../base/errors.ts';
+import { within } from '../../base/wait.ts';
+import type { Denial } from '../../native/addon-activity.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { excerpt, nameOf, SYNTAX_ERROR } from '../command.ts';
+import type { Gate } from '../gate.ts';
+import { descriptionOf } from '../reference/requests.ts';
+import { onEveryThread } from '../threads.ts';
+import type { Permissions } from '../users/permissions.ts';
+import type { UsersChange } from '../users/shared-users.ts';
+import { TRUSTED } from '../users/users.ts';
+import { logDenial } from './log.ts';
 
 /** How long a busy application can delay the reply to a change of users. It shares the change afterwards. */
 const SHARE_MS = 2_000;

@@ -3,14 +3,14 @@
  * them, so they must be cheap. Each thread therefore changes its own entries in place, and `ACL LOG` collects them.
  */
 
-import { native } from '../../native/addon.js';
-import type { Denial } from '../../native/addon-activity.js';
-import { array, bulk, double, error, integer, OK, record } from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
-import { describeClient } from '../client-list.js';
-import { integerOf, NOT_INTEGER, nameOf, type Run, wrongSubcommand } from '../command.js';
-import { onEveryThread } from '../threads.js';
-import type { LogEntry } from '../users/users.js';
+import { native } from '../../native/addon.ts';
+import type { Denial } from '../../native/addon-activity.ts';
+import { array, bulk, double, error, integer, OK, record } from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { describeClient } from '../client-list.ts';
+import { integerOf, NOT_INTEGER, nameOf, type Run, wrongSubcommand } from '../command.ts';
+import { onEveryThread } from '../threads.ts';
+import type { LogEntry } from '../users/users.ts';
 
 /** An entry counts repetitions that follow each other within this time. */
 const GROUP_MS = 60_000;

@@ -1,6 +1,6 @@
 /** Removes passwords from requests, for `MONITOR` and `SLOWLOG`. */
-import { REDACTED, withoutCredentials } from '../../base/errors.js';
-import type { Description } from '../reference/catalog.js';
+import { REDACTED, withoutCredentials } from '../../base/errors.ts';
+import type { Description } from '../reference/catalog.ts';
 
 /** The number of leading arguments that cannot be passwords, even if the request is invalid. */
 const PUBLIC_ARGUMENTS = new Map([

@@ -1,6 +1,6 @@
 /** The settings of `CONFIG` that belong to users. They are not replicated. */
-import { REDACTED } from '../../base/errors.js';
-import type { Users } from '../users/users.js';
+import { REDACTED } from '../../base/errors.ts';
+import type { Users } from '../users/users.ts';
 
 /** Each denial searches the log for an earlier one of its kind. */
 const LOG_ENTRIES_MAX = 512;

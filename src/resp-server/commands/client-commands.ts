@@ -1,9 +1,9 @@
-import * as encode from '../../resp/codec/encode.js';
-import { BAD_CLIENT_NAME, type Client, clientName } from '../client.js';
-import { describeClient, killClients, listClients, unblockClient } from '../client-list.js';
-import { type CommandTable, nameOf, SYNTAX_ERROR } from '../command.js';
-import { pause, unpause } from './pause.js';
-import { getRedirect, setCaching, setTracking, trackingInfo } from './tracking-commands.js';
+import * as encode from '../../resp/codec/encode.ts';
+import { BAD_CLIENT_NAME, type Client, clientName } from '../client.ts';
+import { describeClient, killClients, listClients, unblockClient } from '../client-list.ts';
+import { type CommandTable, nameOf, SYNTAX_ERROR } from '../command.ts';
+import { pause, unpause } from './pause.ts';
+import { getRedirect, setCaching, setTracking, trackingInfo } from './tracking-commands.ts';
 
 function setName([, , argument]: readonly Buffer[], client: Client): string {
   const name = clientName(argument ?? Buffer.alloc(0));

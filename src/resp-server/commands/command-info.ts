@@ -1,13 +1,13 @@
 /** `COMMAND`, which returns the catalog in the formats of Redis. */
-import { native, type ReplyEncoding } from '../../native/addon.js';
-import { array, bulk, error, integer, map, nil, record, set, status } from '../../resp/codec/encode.js';
-import { errorOfLine } from '../../resp/codec/reply.js';
-import type { Client } from '../client.js';
-import { excerpt, type Family, family, fitsArity, nameOf, SYNTAX_ERROR } from '../command.js';
-import { CATALOG, COMMAND_LIST, type Description } from '../reference/catalog.js';
-import { findKeys, type KeySpec, keyRange } from '../reference/key-specs.js';
-import { descriptionOf } from '../reference/requests.js';
-import type { Parameter } from '../reference/syntax.js';
+import { native, type ReplyEncoding } from '../../native/addon.ts';
+import { array, bulk, error, integer, map, nil, record, set, status } from '../../resp/codec/encode.ts';
+import { errorOfLine } from '../../resp/codec/reply.ts';
+import type { Client } from '../client.ts';
+import { excerpt, type Family, family, fitsArity, nameOf, SYNTAX_ERROR } from '../command.ts';
+import { CATALOG, COMMAND_LIST, type Description } from '../reference/catalog.ts';
+import { findKeys, type KeySpec, keyRange } from '../reference/key-specs.ts';
+import { descriptionOf } from '../reference/requests.ts';
+import type { Parameter } from '../reference/syntax.ts';
 
 /** Limits the size of a reply, because `COMMAND INFO` can name a command many times. */
 const NAMES_MAX = 1_024;

@@ -1,22 +1,22 @@
 /** `CONFIG GET`, `SET` and `REWRITE`, with the names of Redis. */
 
-import { REDACTED } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { parseSize } from '../../base/option-checks.js';
-import { requestOf } from '../../commands/client-api.js';
-import { storedStatus } from '../../engine/upstream-status.js';
-import { native } from '../../native/addon.js';
-import type { SlowThresholds } from '../../native/addon-activity.js';
-import { greatestLimit } from '../../native/collection-limits.js';
-import type { CheckedRespOptions } from '../../options/resp.js';
-import * as encode from '../../resp/codec/encode.js';
-import { shareUsers } from '../acl/gate.js';
-import { ACL_SETTINGS } from '../acl/settings.js';
-import type { Client, ServerContext, Settings } from '../client.js';
-import { CLIENT_SETTINGS, checkedInteger, withChanges } from '../client-settings.js';
-import { integerOf } from '../command.js';
-import { updateInboxLimits } from '../inbox.js';
-import { activityId } from '../statistics.js';
+import { REDACTED } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { parseSize } from '../../base/option-checks.ts';
+import { requestOf } from '../../commands/client-api.ts';
+import { storedStatus } from '../../engine/upstream-status.ts';
+import { native } from '../../native/addon.ts';
+import type { SlowThresholds } from '../../native/addon-activity.ts';
+import { greatestLimit } from '../../native/collection-limits.ts';
+import type { CheckedRespOptions } from '../../options/resp.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { shareUsers } from '../acl/gate.ts';
+import { ACL_SETTINGS } from '../acl/settings.ts';
+import type { Client, ServerContext, Settings } from '../client.ts';
+import { CLIENT_SETTINGS, checkedInteger, withChanges } from '../client-settings.ts';
+import { integerOf } from '../command.ts';
+import { updateInboxLimits } from '../inbox.ts';
+import { activityId } from '../statistics.ts';
 
 interface LocalSetting {
   readonly min: number;

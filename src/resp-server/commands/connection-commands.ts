@@ -1,13 +1,13 @@
 /** The commands of the connection and the server, such as `CLIENT` and `CONFIG`. All others belong to the store. */
 
-import { limits } from '../../base/limits.js';
-import { factOf } from '../../commands/facts.js';
-import { memoryUsage } from '../../engine/memory-usage.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { RemoteStatus } from '../../status/problems.js';
-import { ACL } from '../acl/commands.js';
-import { auth } from '../acl/gate.js';
-import type { Client, ServerContext } from '../client.js';
+import { limits } from '../../base/limits.ts';
+import { factOf } from '../../commands/facts.ts';
+import { memoryUsage } from '../../engine/memory-usage.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { RemoteStatus } from '../../status/problems.ts';
+import { ACL } from '../acl/commands.ts';
+import { auth } from '../acl/gate.ts';
+import type { Client, ServerContext } from '../client.ts';
 import {
   type CommandTable,
   type ConnectionCommand,
@@ -20,25 +20,25 @@ import {
   type Run,
   SYNTAX_ERROR,
   wrongArity,
-} from '../command.js';
-import { type Description, serverCommandOf } from '../reference/catalog.js';
-import { REPLICATION } from '../replication/commands.js';
-import { resetStatistics } from '../statistics.js';
-import { CLUSTER_COMMANDS } from '../topology/cluster.js';
-import { SENTINEL } from '../topology/sentinel.js';
-import { CLIENT } from './client-commands.js';
-import { COMMAND } from './command-info.js';
-import { configGet, configRewrite, configSet } from './config.js';
-import { DEBUG, killScript, lolwut } from './debug.js';
-import { hello } from './hello.js';
-import { infoText, roleReply } from './info.js';
-import { LATENCY, SLOWLOG } from './latency.js';
-import { MEMORY } from './memory.js';
-import { monitor } from './monitor.js';
-import { PERSISTENCE } from './persistence.js';
-import { replicaOf, upstreamOf, upstreamRole } from './replicaof.js';
-import { changesPage, SUBSCRIPTION_COMMANDS } from './subscriptions.js';
-import { wait, waitAof } from './wait.js';
+} from '../command.ts';
+import { type Description, serverCommandOf } from '../reference/catalog.ts';
+import { REPLICATION } from '../replication/commands.ts';
+import { resetStatistics } from '../statistics.ts';
+import { CLUSTER_COMMANDS } from '../topology/cluster.ts';
+import { SENTINEL } from '../topology/sentinel.ts';
+import { CLIENT } from './client-commands.ts';
+import { COMMAND } from './command-info.ts';
+import { configGet, configRewrite, configSet } from './config.ts';
+import { DEBUG, killScript, lolwut } from './debug.ts';
+import { hello } from './hello.ts';
+import { infoText, roleReply } from './info.ts';
+import { LATENCY, SLOWLOG } from './latency.ts';
+import { MEMORY } from './memory.ts';
+import { monitor } from './monitor.ts';
+import { PERSISTENCE } from './persistence.ts';
+import { replicaOf, upstreamOf, upstreamRole } from './replicaof.ts';
+import { changesPage, SUBSCRIPTION_COMMANDS } from './subscriptions.ts';
+import { wait, waitAof } from './wait.ts';
 
 function ping(argv: readonly Buffer[]): string {
   const [, message] = argv;

@@ -1,14 +1,14 @@
 /** `LOLWUT`, `DEBUG` and `SCRIPT KILL`. */
 
-import { limits } from '../../base/limits.js';
-import { nextTurn, sleep } from '../../base/timers.js';
-import { requestOf } from '../../commands/client-api.js';
-import { native } from '../../native/addon.js';
-import { wallMsOf } from '../../native/keyspace-clock.js';
-import { withoutTouch } from '../../native/no-touch.js';
-import * as encode from '../../resp/codec/encode.js';
-import { decodeOrThrow, decodeReply } from '../../resp/codec/reply.js';
-import type { Client, ServerContext } from '../client.js';
+import { limits } from '../../base/limits.ts';
+import { nextTurn, sleep } from '../../base/timers.ts';
+import { requestOf } from '../../commands/client-api.ts';
+import { native } from '../../native/addon.ts';
+import { wallMsOf } from '../../native/keyspace-clock.ts';
+import { withoutTouch } from '../../native/no-touch.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { decodeOrThrow, decodeReply } from '../../resp/codec/reply.ts';
+import type { Client, ServerContext } from '../client.ts';
 import {
   type CommandTable,
   excerpt,
@@ -17,8 +17,8 @@ import {
   nameOf,
   type Run,
   wrongSubcommand,
-} from '../command.js';
-import { REDIS_VERSION } from './info.js';
+} from '../command.ts';
+import { REDIS_VERSION } from './info.ts';
 
 const SLEEP_SECONDS_MAX = 86_400;
 /** Tools expect the length of a SHA-1. */

@@ -1,12 +1,12 @@
 /** `HELLO`, which selects the protocol of the connection: 2, 3, or 0 for light clients. */
 
-import { REDACTED } from '../../base/errors.js';
-import type { ReplyEncoding } from '../../native/addon.js';
-import * as encode from '../../resp/codec/encode.js';
-import { logIn } from '../acl/gate.js';
-import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext } from '../client.js';
-import { excerpt, type Run } from '../command.js';
-import { REDIS_VERSION, roleOf } from './info.js';
+import { REDACTED } from '../../base/errors.ts';
+import type { ReplyEncoding } from '../../native/addon.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { logIn } from '../acl/gate.ts';
+import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext } from '../client.ts';
+import { excerpt, type Run } from '../command.ts';
+import { REDIS_VERSION, roleOf } from './info.ts';
 
 const PROTOCOLS: readonly ReplyEncoding[] = [0, 2, 3];
 

@@ -1,5 +1,5 @@
 /** The fields of `INFO` about features that are off or missing. They have the values of a Redis without the feature. */
-import type { Field } from '../statistics.js';
+import type { Field } from '../statistics.ts';
 
 /** By section, as `name=value`. A name alone has the value 0. */
 const DEFAULTS: Readonly<Record<string, string>> = {

@@ -2,24 +2,24 @@
 
 import { createHash } from 'node:crypto';
 import { hostname, machine, release, type } from 'node:os';
-import { keyId } from '../../commands/arguments.js';
-import { parseBlocking } from '../../commands/blocking/blocking-request.js';
-import { wallMsOf } from '../../native/keyspace-clock.js';
-import { mainThreadSeconds } from '../../platform/system.js';
-import { array, bulk, integer } from '../../resp/codec/encode.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { Client, ServerContext } from '../client.js';
-import { maxClientsOf } from '../client-settings.js';
-import { nameOf } from '../command.js';
-import type { Node } from '../nodes.js';
-import { storeCommandOf } from '../reference/requests.js';
-import { redisReplicas, replicaFields } from '../replication/info.js';
-import { commandFields, errorFields, type Field, latencyFields, totalFields } from '../statistics.js';
-import { topologyOf } from '../topology/view.js';
-import { withDefaults } from './info-defaults.js';
-import { memoryFields } from './memory.js';
-import { persistenceFields } from './persistence.js';
-import { upstreamOf, withUpstream } from './replicaof.js';
+import { keyId } from '../../commands/arguments.ts';
+import { parseBlocking } from '../../commands/blocking/blocking-request.ts';
+import { wallMsOf } from '../../native/keyspace-clock.ts';
+import { mainThreadSeconds } from '../../platform/system.ts';
+import { array, bulk, integer } from '../../resp/codec/encode.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { maxClientsOf } from '../client-settings.ts';
+import { nameOf } from '../command.ts';
+import type { Node } from '../nodes.ts';
+import { storeCommandOf } from '../reference/requests.ts';
+import { redisReplicas, replicaFields } from '../replication/info.ts';
+import { commandFields, errorFields, type Field, latencyFields, totalFields } from '../statistics.ts';
+import { topologyOf } from '../topology/view.ts';
+import { withDefaults } from './info-defaults.ts';
+import { memoryFields } from './memory.ts';
+import { persistenceFields } from './persistence.ts';
+import { upstreamOf, withUpstream } from './replicaof.ts';
 
 /**
  * The announced version of Redis, by which clients choose their commands. It is the newest one that has no commands beyond

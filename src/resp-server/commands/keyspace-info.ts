@@ -1,7 +1,7 @@
 /** The section `Keyspace` of `INFO`. */
-import { native } from '../../native/addon.js';
-import type { ServerContext } from '../client.js';
-import { type Field, sum } from '../statistics.js';
+import { native } from '../../native/addon.ts';
+import type { ServerContext } from '../client.ts';
+import { type Field, sum } from '../statistics.ts';
 
 /** The sizes of each database of one shard. */
 export type ShardSizes = readonly (readonly [keys: number, expires: number, averageTtlMs: number])[];

@@ -1,10 +1,10 @@
 /** `SLOWLOG` and `LATENCY`. The supervisor of each connection records the times. */
-import { native, type ReplyEncoding } from '../../native/addon.js';
-import type { CommandStatistics } from '../../native/addon-activity.js';
-import { array, bulk, error, integer, map, OK, record, verbatim } from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
-import { type CommandTable, excerpt, integerOf, nameOf, wrongSubcommand } from '../command.js';
-import { activityId, commandStatistics } from '../statistics.js';
+import { native, type ReplyEncoding } from '../../native/addon.ts';
+import type { CommandStatistics } from '../../native/addon-activity.ts';
+import { array, bulk, error, integer, map, OK, record, verbatim } from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { type CommandTable, excerpt, integerOf, nameOf, wrongSubcommand } from '../command.ts';
+import { activityId, commandStatistics } from '../statistics.ts';
 
 /** The only event of the latency monitor. */
 const EVENT = 'command';

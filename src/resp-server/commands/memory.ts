@@ -1,14 +1,14 @@
 /** `MEMORY` and the section `Memory` of `INFO`. The store runs `MEMORY USAGE`. The others describe this process. */
 import { totalmem } from 'node:os';
-import { residentBytes } from '../../base/shortage.js';
-import { native } from '../../native/addon.js';
-import type { KeyspaceCounters } from '../../native/addon-activity.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { Client, ServerContext } from '../client.js';
-import type { CommandTable } from '../command.js';
-import { activityId, type Field, sum } from '../statistics.js';
-import { withDefaults } from './info-defaults.js';
+import { residentBytes } from '../../base/shortage.ts';
+import { native } from '../../native/addon.ts';
+import type { KeyspaceCounters } from '../../native/addon-activity.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { Client, ServerContext } from '../client.ts';
+import type { CommandTable } from '../command.ts';
+import { activityId, type Field, sum } from '../statistics.ts';
+import { withDefaults } from './info-defaults.ts';
 
 const UNITS = 'BKMGT';
 /** `MEMORY DOCTOR` warns above this fraction of the limit. */

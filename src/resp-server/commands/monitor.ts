@@ -1,13 +1,13 @@
 /** `MONITOR`, which shows the requests of all Redis clients of this process. */
 import { threadId } from 'node:worker_threads';
-import { logBug } from '../../base/bugs.js';
-import { limits } from '../../base/limits.js';
-import { queueMicrotask } from '../../base/timers.js';
-import { native } from '../../native/addon.js';
-import * as encode from '../../resp/codec/encode.js';
-import { decodeReplies } from '../../resp/codec/reply.js';
-import type { Client, ServerContext } from '../client.js';
-import { onEveryThread } from '../threads.js';
+import { logBug } from '../../base/bugs.ts';
+import { limits } from '../../base/limits.ts';
+import { queueMicrotask } from '../../base/timers.ts';
+import { native } from '../../native/addon.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { decodeReplies } from '../../resp/codec/reply.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { onEveryThread } from '../threads.ts';
 
 /** The rest of a longer request is omitted. */
 const LINE_CHARACTERS_MAX = 64 * 1024;

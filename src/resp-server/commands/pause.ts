@@ -1,11 +1,11 @@
 /** `CLIENT PAUSE`. It delays the Redis clients of this process, but not the methods of the store or other peers. */
 
-import { logBug } from '../../base/bugs.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
-import { nameOf, timeoutOf, wrongSubcommand } from '../command.js';
-import { onEveryThread } from '../threads.js';
+import { logBug } from '../../base/bugs.ts';
+import { clearTimeout, setTimeout } from '../../base/timers.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { nameOf, timeoutOf, wrongSubcommand } from '../command.ts';
+import { onEveryThread } from '../threads.ts';
 
 /** How often a paused client checks whether it is still connected. The end of its input does not end its wait. */
 const CHECK_EVERY_MS = 1_000;

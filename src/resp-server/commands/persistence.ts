@@ -1,14 +1,14 @@
 /** `SAVE`, `SHUTDOWN` and related commands, and the section `Persistence` of `INFO`. */
 
 import { join } from 'node:path';
-import { logBug } from '../../base/bugs.js';
-import { native } from '../../native/addon.js';
-import * as encode from '../../resp/codec/encode.js';
-import { errorOfLine } from '../../resp/codec/reply.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { Client, ServerContext } from '../client.js';
-import { type CommandTable, nameOf, SYNTAX_ERROR } from '../command.js';
-import { type Field, shardTotals, sum } from '../statistics.js';
+import { logBug } from '../../base/bugs.ts';
+import { native } from '../../native/addon.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { errorOfLine } from '../../resp/codec/reply.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { type CommandTable, nameOf, SYNTAX_ERROR } from '../command.ts';
+import { type Field, shardTotals, sum } from '../statistics.ts';
 
 const SHUTDOWN_OPTIONS = ['SAVE', 'NOSAVE', 'NOW', 'FORCE', 'ABORT'];
 

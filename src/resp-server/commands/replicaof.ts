@@ -1,11 +1,11 @@
 /** `REPLICAOF`, and the replies of `INFO` and `ROLE` while the store follows a Redis server. */
-import { storedStatus, type UpstreamStatus } from '../../engine/upstream-status.js';
-import { native } from '../../native/addon.js';
-import { formatAddress, isAddress } from '../../net/address.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
-import { integerOf, nameOf } from '../command.js';
-import type { Field } from '../statistics.js';
+import { storedStatus, type UpstreamStatus } from '../../engine/upstream-status.ts';
+import { native } from '../../native/addon.ts';
+import { formatAddress, isAddress } from '../../net/address.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { integerOf, nameOf } from '../command.ts';
+import type { Field } from '../statistics.ts';
 
 /** Runs `REPLICAOF host port [REPLACE]` and `REPLICAOF NO ONE [FORCE]`. */
 export async function replicaOf(argv: readonly Buffer[], _: Client, server: ServerContext): Promise<string> {

@@ -1,15 +1,15 @@
 /** `SUBSCRIBE` and its relatives. `PUBLISH` and `PUBSUB` are commands of the store. */
 
-import { limits } from '../../base/limits.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
-import { TOO_MANY_SUBSCRIPTIONS } from '../../commands/feeds/sources.js';
-import { Topic } from '../../native/addon-subscriber.js';
-import * as encode from '../../resp/codec/encode.js';
-import { lateRefusal } from '../acl/gate.js';
-import type { Client, ServerContext } from '../client.js';
-import type { Run } from '../command.js';
-import { type Kind, Subscriptions } from '../subscriptions.js';
-import { withOwnEvents } from '../topology/per-node.js';
+import { limits } from '../../base/limits.ts';
+import { clearTimeout, setTimeout } from '../../base/timers.ts';
+import { TOO_MANY_SUBSCRIPTIONS } from '../../commands/feeds/sources.ts';
+import { Topic } from '../../native/addon-subscriber.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { lateRefusal } from '../acl/gate.ts';
+import type { Client, ServerContext } from '../client.ts';
+import type { Run } from '../command.ts';
+import { type Kind, Subscriptions } from '../subscriptions.ts';
+import { withOwnEvents } from '../topology/per-node.ts';
 
 /** The first letter of the commands for each kind of subscription. */
 const PREFIXES = { channel: '', pattern: 'p', shardChannel: 's' } as const;

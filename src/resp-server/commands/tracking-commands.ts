@@ -1,11 +1,11 @@
 /** The subcommands of `CLIENT` for client-side caches. The errors are those of Redis. */
 
-import { TOO_MANY_SUBSCRIPTIONS } from '../../commands/feeds/sources.js';
-import * as encode from '../../resp/codec/encode.js';
-import { prefixRefusal, TRACKING_REQUEST } from '../acl/gate.js';
-import type { Client, ServerContext } from '../client.js';
-import { integerOf, nameOf, type Run } from '../command.js';
-import { redirect, Tracking, type TrackingOptions } from '../tracking.js';
+import { TOO_MANY_SUBSCRIPTIONS } from '../../commands/feeds/sources.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { prefixRefusal, TRACKING_REQUEST } from '../acl/gate.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { integerOf, nameOf, type Run } from '../command.ts';
+import { redirect, Tracking, type TrackingOptions } from '../tracking.ts';
 
 const FLAGS = ['bcast', 'optin', 'optout', 'noloop'];
 /** Each write is compared with all prefixes. */

@@ -1,10 +1,10 @@
 /** `WAIT` and `WAITAOF`. A majority already has each acknowledged write, so `WAIT` only adds safety for larger numbers. */
 
-import * as encode from '../../resp/codec/encode.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { Client, ServerContext } from '../client.js';
-import { countGoalOf, integerOf, NOT_INTEGER, poll, type Run, timeoutOf } from '../command.js';
-import type { Goal } from '../distribution.js';
+import * as encode from '../../resp/codec/encode.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { countGoalOf, integerOf, NOT_INTEGER, poll, type Run, timeoutOf } from '../command.ts';
+import type { Goal } from '../distribution.ts';
 
 /** During a deployment, two processes can have the same name. */
 export function connectedNames({ peers }: StoreStatus): string[] {

@@ -1,12 +1,12 @@
 /** Blocking commands of Redis clients. */
 
-import { nextTick } from '../../base/timers.js';
-import { type AttemptRunner, Cancellation, type EncodedExecutor } from '../../commands/executor.js';
-import type { Encoded } from '../../native/addon.js';
-import * as encode from '../../resp/codec/encode.js';
-import { decodeOrThrow } from '../../resp/codec/reply.js';
-import type { Client, UnblockKind } from '../client.js';
-import type { ClientRequest } from '../command.js';
+import { nextTick } from '../../base/timers.ts';
+import { type AttemptRunner, Cancellation, type EncodedExecutor } from '../../commands/executor.ts';
+import type { Encoded } from '../../native/addon.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { decodeOrThrow } from '../../resp/codec/reply.ts';
+import type { Client, UnblockKind } from '../client.ts';
+import type { ClientRequest } from '../command.ts';
 
 const UNBLOCKED = encode.error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 const NOTHING: readonly Encoded[] = ['*-1\r\n', '$-1\r\n', '_\r\n'];

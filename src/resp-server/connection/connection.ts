@@ -4,18 +4,18 @@
  */
 
 import type { Duplex } from 'node:stream';
-import type { HoldfastError } from '../../base/errors.js';
-import { stopwatchMs } from '../../base/histogram.js';
-import { limits } from '../../base/limits.js';
-import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.js';
-import { firstEvent } from '../../base/wait.js';
-import { type Encoded, native } from '../../native/addon.js';
-import { descriptorOf, unwrittenBytesOf, writeText } from '../../net/socket-io.js';
-import * as encode from '../../resp/codec/encode.js';
-import { ProtocolError } from '../../resp/codec/protocol-error.js';
-import { RequestParser } from '../../resp/codec/request-parser.js';
-import type { ClientConnection, Overtakes } from '../client.js';
-import type { Dispatcher } from './dispatcher.js';
+import type { HoldfastError } from '../../base/errors.ts';
+import { stopwatchMs } from '../../base/histogram.ts';
+import { limits } from '../../base/limits.ts';
+import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.ts';
+import { firstEvent } from '../../base/wait.ts';
+import { type Encoded, native } from '../../native/addon.ts';
+import { descriptorOf, unwrittenBytesOf, writeText } from '../../net/socket-io.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { ProtocolError } from '../../resp/codec/protocol-error.ts';
+import { RequestParser } from '../../resp/codec/request-parser.ts';
+import type { ClientConnection, Overtakes } from '../client.ts';
+import type { Dispatcher } from './dispatcher.ts';
 
 /** The replies to a request or a pipeline that cannot be sent yet. `undefined` until they have run. */
 interface PendingReply {

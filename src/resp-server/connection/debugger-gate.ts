@@ -3,10 +3,10 @@
  * ignores the error and sends the script. Its user expects a trial on a copy of the data, but it would run for real.
  */
 
-import * as encode from '../../resp/codec/encode.js';
-import type { Client } from '../client.js';
-import { nameOf } from '../command.js';
-import type { Gate } from '../gate.js';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Client } from '../client.ts';
+import { nameOf } from '../command.ts';
+import type { Gate } from '../gate.ts';
 
 const NOT_RUN = encode.error(
   'ERR the script has not run, because it follows SCRIPT DEBUG and there is no debugger; debug it on a redis-server',

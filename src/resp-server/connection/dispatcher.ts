@@ -3,37 +3,37 @@
  * can run at the same time, but they take effect in their order.
  */
 
-import { type HoldfastError, REDACTED, takesPassword } from '../../base/errors.js';
-import { watchRequest } from '../../commands/api/watch.js';
-import { mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.js';
-import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.js';
-import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
-import type { CommandFact, Encoded } from '../../native/addon.js';
-import * as encode from '../../resp/codec/encode.js';
-import { GOODBYE, GOODBYE_AFTER_FAULT, GOODBYE_PUSH } from '../../resp/codec/goodbye.js';
-import { ACL_GATE } from '../acl/gate.js';
-import type { Client, ServerContext } from '../client.js';
-import { type ClientRequest, type Dispatched, fitsArity, nameOf, wrongArity } from '../command.js';
-import { connectionCommand, databaseOf, type OwnRequest } from '../commands/connection-commands.js';
-import { subscriberReply } from '../commands/subscriptions.js';
-import type { Gate } from '../gate.js';
-import { serverCommandOf } from '../reference/catalog.js';
-import { descriptionOf, storeCommandOf } from '../reference/requests.js';
-import { executeOnOwnShards } from '../topology/per-node.js';
-import { REDIRECT_GATE, redirectionOf } from '../topology/redirect.js';
-import { TRUSTED } from '../users/users.js';
-import { type Blocked, blockedCommand, blockedRequest } from './blocked.js';
-import { DEBUGGER_GATE, noteDebugRequest } from './debugger-gate.js';
-import { MessageBarrier } from './message-barrier.js';
-import { type MayStart, type Pipeline, Pipelines } from './pipeline.js';
-import { RefusedScripts } from './refused-scripts.js';
-import { ReplyBudget } from './reply-budget.js';
-import { ShardOrder } from './shard-order.js';
-import { StallWatch } from './stall-watch.js';
-import { Supervisor } from './supervisor.js';
-import { TransactionQueue } from './transaction-queue.js';
-import { Waits } from './waits.js';
-import { WatchedKeys } from './watched-keys.js';
+import { type HoldfastError, REDACTED, takesPassword } from '../../base/errors.ts';
+import { watchRequest } from '../../commands/api/watch.ts';
+import { mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.ts';
+import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.ts';
+import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.ts';
+import type { CommandFact, Encoded } from '../../native/addon.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { GOODBYE, GOODBYE_AFTER_FAULT, GOODBYE_PUSH } from '../../resp/codec/goodbye.ts';
+import { ACL_GATE } from '../acl/gate.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { type ClientRequest, type Dispatched, fitsArity, nameOf, wrongArity } from '../command.ts';
+import { connectionCommand, databaseOf, type OwnRequest } from '../commands/connection-commands.ts';
+import { subscriberReply } from '../commands/subscriptions.ts';
+import type { Gate } from '../gate.ts';
+import { serverCommandOf } from '../reference/catalog.ts';
+import { descriptionOf, storeCommandOf } from '../reference/requests.ts';
+import { executeOnOwnShards } from '../topology/per-node.ts';
+import { REDIRECT_GATE, redirectionOf } from '../topology/redirect.ts';
+import { TRUSTED } from '../users/users.ts';
+import { type Blocked, blockedCommand, blockedRequest } from './blocked.ts';
+import { DEBUGGER_GATE, noteDebugRequest } from './debugger-gate.ts';
+import { MessageBarrier } from './message-barrier.ts';
+import { type MayStart, type Pipeline, Pipelines } from './pipeline.ts';
+import { RefusedScripts } from './refused-scripts.ts';
+import { ReplyBudget } from './reply-budget.ts';
+import { ShardOrder } from './shard-order.ts';
+import { StallWatch } from './stall-watch.ts';
+import { Supervisor } from './supervisor.ts';
+import { TransactionQueue } from './transaction-queue.ts';
+import { Waits } from './waits.ts';
+import { WatchedKeys } from './watched-keys.ts';
 
 const QUOTED_CHARACTERS_MAX = 128;
 /** The share of `resp.maxInputBytes` that a stalled connection reads ahead. The limit itself would disconnect it. */

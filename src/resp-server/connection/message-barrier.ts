@@ -7,10 +7,10 @@
  * `SUBSCRIBE` does not wait. Some clients do not wait for its confirmation, and would miss the first messages. `PING`
  * does not wait either, because clients take a late reply for a dead connection.
  */
-import { logBug } from '../../base/bugs.js';
-import type { Client, ServerContext } from '../client.js';
-import { CATALOG } from '../reference/catalog.js';
-import { passesBarrier } from '../topology/view.js';
+import { logBug } from '../../base/bugs.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { CATALOG } from '../reference/catalog.ts';
+import { passesBarrier } from '../topology/view.ts';
 
 /** The barriers of one client. */
 export class MessageBarrier {

@@ -4,16 +4,16 @@
  * The dispatcher runs all other requests one by one.
  */
 
-import { logBug } from '../../base/bugs.js';
-import { stopwatchMs } from '../../base/histogram.js';
-import { mayBlock } from '../../commands/blocking/blocking-request.js';
-import type { EncodedExecutor, PipelineReader } from '../../commands/executor.js';
-import { type CommandFact, type Encoded, native } from '../../native/addon.js';
-import { PipelineState } from '../../native/pipeline.js';
-import { timeSlice } from '../../native/time-slice.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { Client } from '../client.js';
-import { descriptionOf } from '../reference/requests.js';
+import { logBug } from '../../base/bugs.ts';
+import { stopwatchMs } from '../../base/histogram.ts';
+import { mayBlock } from '../../commands/blocking/blocking-request.ts';
+import type { EncodedExecutor, PipelineReader } from '../../commands/executor.ts';
+import { type CommandFact, type Encoded, native } from '../../native/addon.ts';
+import { PipelineState } from '../../native/pipeline.ts';
+import { timeSlice } from '../../native/time-slice.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Client } from '../client.ts';
+import { descriptionOf } from '../reference/requests.ts';
 
 /** Requests that were started together. */
 export interface Pipeline {

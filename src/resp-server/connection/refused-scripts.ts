@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import type { Request } from '../../commands/executor.js';
-import type { CommandFact, Encoded } from '../../native/addon.js';
-import type { Dispatched } from '../command.js';
-import { storeCommandOf } from '../reference/requests.js';
+import type { Request } from '../../commands/executor.ts';
+import type { CommandFact, Encoded } from '../../native/addon.ts';
+import type { Dispatched } from '../command.ts';
+import { storeCommandOf } from '../reference/requests.ts';
 
 /** The replies of a store that cannot commit for now. */
 const STALLED = /^-(MISCONF|CLUSTERDOWN|TRYAGAIN|NO_QUORUM|TIMEOUT) /;

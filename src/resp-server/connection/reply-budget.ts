@@ -1,8 +1,8 @@
 /** Limits the memory for the replies to the pending reads of a client. They run even if the client reads no replies. */
 
-import { limits } from '../../base/limits.js';
-import { addressedArgv, type EncodedExecutor, type Request } from '../../commands/executor.js';
-import type { Encoded } from '../../native/addon.js';
+import { limits } from '../../base/limits.ts';
+import { addressedArgv, type EncodedExecutor, type Request } from '../../commands/executor.ts';
+import type { Encoded } from '../../native/addon.ts';
 
 /** The budget of one connection. The size of a reply is estimated from the value in the memory of this process. */
 export class ReplyBudget {

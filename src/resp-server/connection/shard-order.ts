@@ -1,9 +1,9 @@
 /** Keeps the order of the requests of one connection if they belong to different shards. */
 
-import { rethrowBug } from '../../base/bugs.js';
-import type { Request } from '../../commands/executor.js';
-import { routeOfAll, type ShardId } from '../../engine/router.js';
-import type { Client } from '../client.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import type { Request } from '../../commands/executor.ts';
+import { routeOfAll, type ShardId } from '../../engine/router.ts';
+import type { Client } from '../client.ts';
 
 /**
  * A log orders only the requests of its own shard. Suppose that a client sends `SET job x` and `PUBLISH ready job`

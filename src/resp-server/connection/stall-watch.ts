@@ -1,10 +1,10 @@
 /** Limits how long the requests of a connection wait for their turn while the store is stalled. */
 
-import { HoldfastError } from '../../base/errors.js';
-import { stopwatchMs } from '../../base/histogram.js';
-import type { EncodedExecutor } from '../../commands/executor.js';
-import type { Encoded } from '../../native/addon.js';
-import * as encode from '../../resp/codec/encode.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { stopwatchMs } from '../../base/histogram.ts';
+import type { EncodedExecutor } from '../../commands/executor.ts';
+import type { Encoded } from '../../native/addon.ts';
+import * as encode from '../../resp/codec/encode.ts';
 
 /** The reply to a request that has reached its deadline, with or without a Redis code in front. */
 const TIMED_OUT = /^-(?:[A-Z]+ )?(TIMEOUT|NO_QUORUM)\b/;

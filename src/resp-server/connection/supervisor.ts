@@ -1,22 +1,22 @@
 /** What applies to every request of a client: statistics, the slow log, monitors, pauses and `CLIENT REPLY`. */
 
-import { logBug } from '../../base/bugs.js';
-import { factOf } from '../../commands/facts.js';
-import { RUNS_SCRIPT } from '../../commands/script-caller.js';
-import { type Encoded, native } from '../../native/addon.js';
-import { withoutTouch } from '../../native/no-touch.js';
-import * as encode from '../../resp/codec/encode.js';
-import { splitArray } from '../../resp/codec/reply.js';
-import { logScriptDenial } from '../acl/log.js';
-import { withoutPasswords } from '../acl/redact.js';
-import type { Client, ServerContext } from '../client.js';
-import { type Dispatched, fitsArity, nameOf } from '../command.js';
-import { databaseOf } from '../commands/connection-commands.js';
-import { feedMonitors, feedScript } from '../commands/monitor.js';
-import { ClientPause } from '../commands/pause.js';
-import type { Description } from '../reference/catalog.js';
-import { carriedRequest, descriptionOf } from '../reference/requests.js';
-import { activityId, sum } from '../statistics.js';
+import { logBug } from '../../base/bugs.ts';
+import { factOf } from '../../commands/facts.ts';
+import { RUNS_SCRIPT } from '../../commands/script-caller.ts';
+import { type Encoded, native } from '../../native/addon.ts';
+import { withoutTouch } from '../../native/no-touch.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { splitArray } from '../../resp/codec/reply.ts';
+import { logScriptDenial } from '../acl/log.ts';
+import { withoutPasswords } from '../acl/redact.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { type Dispatched, fitsArity, nameOf } from '../command.ts';
+import { databaseOf } from '../commands/connection-commands.ts';
+import { feedMonitors, feedScript } from '../commands/monitor.ts';
+import { ClientPause } from '../commands/pause.ts';
+import type { Description } from '../reference/catalog.ts';
+import { carriedRequest, descriptionOf } from '../reference/requests.ts';
+import { activityId, sum } from '../statistics.ts';
 
 type Dispatch = (name: string, argv: readonly Buffer[]) => Dispatched;
 

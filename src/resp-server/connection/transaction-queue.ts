@@ -1,14 +1,14 @@
 /** The commands of a client between MULTI and EXEC. */
 import { getHeapStatistics } from 'node:v8';
-import { limits } from '../../base/limits.js';
-import type { Request } from '../../commands/executor.js';
-import { type Encoded, native } from '../../native/addon.js';
-import { bytesOf, nilArray } from '../../resp/codec/encode.js';
-import { splitArray } from '../../resp/codec/reply.js';
-import { changesOwnUser, lateRefusal } from '../acl/gate.js';
-import type { Client, ServerContext } from '../client.js';
-import { nameOf } from '../command.js';
-import { type BoundCommand, databaseOf } from '../commands/connection-commands.js';
+import { limits } from '../../base/limits.ts';
+import type { Request } from '../../commands/executor.ts';
+import { type Encoded, native } from '../../native/addon.ts';
+import { bytesOf, nilArray } from '../../resp/codec/encode.ts';
+import { splitArray } from '../../resp/codec/reply.ts';
+import { changesOwnUser, lateRefusal } from '../acl/gate.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { nameOf } from '../command.ts';
+import { type BoundCommand, databaseOf } from '../commands/connection-commands.ts';
 
 const ARRAY = '*'.charCodeAt(0);
 

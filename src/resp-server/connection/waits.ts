@@ -4,8 +4,8 @@
  * `HOLDFAST.BLOCK id command ...` returns `OK` when the wait has begun. When it ends, the connection sends `(id` as a line
  * of its own, and then the reply to the command. `HOLDFAST.UNBLOCK id` ends a wait like a timeout.
  */
-import type { Encoded } from '../../native/addon.js';
-import type { Blocked } from './blocked.js';
+import type { Encoded } from '../../native/addon.ts';
+import type { Blocked } from './blocked.ts';
 
 /** The waits of a connection. */
 export class Waits {

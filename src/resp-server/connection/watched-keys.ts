@@ -1,7 +1,7 @@
-import { Watcher } from '../../commands/api/watch.js';
-import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.js';
-import type { Encoded, ReplyEncoding } from '../../native/addon.js';
-import * as encode from '../../resp/codec/encode.js';
+import { Watcher } from '../../commands/api/watch.ts';
+import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.ts';
+import type { Encoded, ReplyEncoding } from '../../native/addon.ts';
+import * as encode from '../../resp/codec/encode.ts';
 
 type Pending = Encoded | Promise<Encoded>;
 

@@ -6,26 +6,26 @@
 import { randomInt } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import type { Worker } from 'node:worker_threads';
-import { isBug, logBug, rethrowBug } from '../../base/bugs.js';
-import { HoldfastError, internalError, storeClosed } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
-import type { Attachment, Cluster, LocalData } from '../../engine/engine.js';
-import { ThreadLink } from '../../native/thread-link.js';
-import { startThread } from '../../native/threads.js';
-import { formatAddress } from '../../net/address.js';
-import type { TlsMaterial } from '../../net/tls.js';
-import type { CheckedRespOptions, RespAddress } from '../../options/resp.js';
-import { disconnectDenied } from '../acl/gate.js';
-import type { StoreServices } from '../client.js';
-import { actInProcess, type ClientsRequest } from '../client-list.js';
-import { sharedClientSettings } from '../client-settings.js';
-import { SharedCounters } from '../shared/shared-counters.js';
-import type { ValueMemory } from '../shared/shared-value.js';
-import { type OpenLimits, SharedUsers } from '../users/shared-users.js';
-import type { Users } from '../users/users.js';
-import { MemorySocket, sharedImmediate } from './memory-socket.js';
-import { patientDispatcher, RespServer, type SharedSetup } from './server.js';
+import { isBug, logBug, rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError, internalError, storeClosed } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { clearTimeout, setTimeout } from '../../base/timers.ts';
+import type { Attachment, Cluster, LocalData } from '../../engine/engine.ts';
+import { ThreadLink } from '../../native/thread-link.ts';
+import { startThread } from '../../native/threads.ts';
+import { formatAddress } from '../../net/address.ts';
+import type { TlsMaterial } from '../../net/tls.ts';
+import type { CheckedRespOptions, RespAddress } from '../../options/resp.ts';
+import { disconnectDenied } from '../acl/gate.ts';
+import type { StoreServices } from '../client.ts';
+import { actInProcess, type ClientsRequest } from '../client-list.ts';
+import { sharedClientSettings } from '../client-settings.ts';
+import { SharedCounters } from '../shared/shared-counters.ts';
+import type { ValueMemory } from '../shared/shared-value.ts';
+import { type OpenLimits, SharedUsers } from '../users/shared-users.ts';
+import type { Users } from '../users/users.ts';
+import { MemorySocket, sharedImmediate } from './memory-socket.ts';
+import { patientDispatcher, RespServer, type SharedSetup } from './server.ts';
 
 /** The `workerData` of the worker. */
 export interface RespWorkerSetup {

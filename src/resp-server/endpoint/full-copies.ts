@@ -1,14 +1,14 @@
-import { Reader } from '../../commands/feeds/local-sources.js';
-import { SLOTS } from '../../engine/router.js';
-import { keyspaceFields } from '../commands/keyspace-info.js';
-import { disksWith, followersWith } from '../commands/wait.js';
-import type { Distribution } from '../distribution.js';
-import { startLink, waitForReplicas } from '../replication/commands.js';
-import { prepareSnapshot } from '../replication/link.js';
-import { saveSnapshotFile } from '../replication/snapshot-file.js';
-import { slotsReply } from '../topology/cluster.js';
-import { confirms, votesOfMembers } from '../topology/view.js';
-import { isTrackedRead } from '../tracking.js';
+import { Reader } from '../../commands/feeds/local-sources.ts';
+import { SLOTS } from '../../engine/router.ts';
+import { keyspaceFields } from '../commands/keyspace-info.ts';
+import { disksWith, followersWith } from '../commands/wait.ts';
+import type { Distribution } from '../distribution.ts';
+import { startLink, waitForReplicas } from '../replication/commands.ts';
+import { prepareSnapshot } from '../replication/link.ts';
+import { saveSnapshotFile } from '../replication/snapshot-file.ts';
+import { slotsReply } from '../topology/cluster.ts';
+import { confirms, votesOfMembers } from '../topology/view.ts';
+import { isTrackedRead } from '../tracking.ts';
 
 /** The steps of a process that has all shards. */
 export const FULL_COPIES: Distribution = {

@@ -1,6 +1,6 @@
 /** Distinguishes a Redis client that has paused its handshake from one that is idle. */
-import { native } from '../../native/addon.js';
-import type { MemorySocket } from './memory-socket.js';
+import { native } from '../../native/addon.ts';
+import type { MemorySocket } from './memory-socket.ts';
 
 /**
  * How long after connecting a client may still be in its handshake. Some clients never send or complete one, so this must

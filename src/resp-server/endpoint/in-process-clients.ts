@@ -10,12 +10,12 @@
  * writes next, and waits for the replies. Each connection has its own rounds, so a slow one does not delay the others.
  */
 
-import { limits } from '../../base/limits.js';
-import { nextTurn, setTimeout, sleep } from '../../base/timers.js';
-import { within } from '../../base/wait.js';
-import { native } from '../../native/addon.js';
-import { watchHandshake } from './handshake.js';
-import type { MemorySocket } from './memory-socket.js';
+import { limits } from '../../base/limits.ts';
+import { nextTurn, setTimeout, sleep } from '../../base/timers.ts';
+import { within } from '../../base/wait.ts';
+import { native } from '../../native/addon.ts';
+import { watchHandshake } from './handshake.ts';
+import type { MemorySocket } from './memory-socket.ts';
 
 /** Enough for a handshake of three round trips, the offline queue, and a script that is sent again after `NOSCRIPT`. */
 const ROUNDS_MAX = 8;

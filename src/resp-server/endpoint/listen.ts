@@ -3,14 +3,14 @@ import { once } from 'node:events';
 import { closeSync, lstatSync, rmSync, statSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { dirname } from 'node:path';
-import { attempt, rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { sleep } from '../../base/timers.js';
-import { lockUnlessTaken } from '../../native/file-lock.js';
-import { formatAddress } from '../../net/address.js';
-import { isSameFile, openForLocking } from '../../platform/files.js';
-import { socketsAreFiles } from '../../platform/local-sockets.js';
+import { attempt, rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { sleep } from '../../base/timers.ts';
+import { lockUnlessTaken } from '../../native/file-lock.ts';
+import { formatAddress } from '../../net/address.ts';
+import { isSameFile, openForLocking } from '../../platform/files.ts';
+import { socketsAreFiles } from '../../platform/local-sockets.ts';
 
 /** Interval and number of attempts to lock a directory. Another holdfast process needs the lock for about a millisecond. */
 const LOCK_RETRY_MS = 5;

@@ -1,8 +1,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import { Duplex } from 'node:stream';
-import { detached } from '../../base/async-context.js';
-import { stopwatchMs } from '../../base/histogram.js';
-import { nextTick, setImmediate } from '../../base/timers.js';
+import { detached } from '../../base/async-context.ts';
+import { stopwatchMs } from '../../base/histogram.ts';
+import { nextTick, setImmediate } from '../../base/timers.ts';
 
 /** Unread bytes above which the other end waits. */
 const BUFFERED_BYTES_MAX = 64 * 1024;

@@ -1,19 +1,19 @@
 import type { EventEmitter } from 'node:events';
 import type { Duplex } from 'node:stream';
-import { detached } from '../../base/async-context.js';
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError, storeClosed } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { sleep } from '../../base/timers.js';
-import type { Cluster, LocalData } from '../../engine/engine.js';
-import type { RespAddress } from '../../options/resp.js';
-import type { StoreEvents } from '../../status/events.js';
-import type { StoreServices } from '../client.js';
-import type { StoreConfig } from '../commands/config.js';
-import type { AclSetup } from '../users/setup.js';
-import type { OpenLimits } from '../users/shared-users.js';
-import type { Endpoint } from './endpoint.js';
-import { InProcessClients } from './in-process-clients.js';
+import { detached } from '../../base/async-context.ts';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError, storeClosed } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { sleep } from '../../base/timers.ts';
+import type { Cluster, LocalData } from '../../engine/engine.ts';
+import type { RespAddress } from '../../options/resp.ts';
+import type { StoreEvents } from '../../status/events.ts';
+import type { StoreServices } from '../client.ts';
+import type { StoreConfig } from '../commands/config.ts';
+import type { AclSetup } from '../users/setup.ts';
+import type { OpenLimits } from '../users/shared-users.ts';
+import type { Endpoint } from './endpoint.ts';
+import { InProcessClients } from './in-process-clients.ts';
 
 /** How long a standby waits for the active process to pick a port. The active process may not have `resp` at all. */
 const PORT_WAIT = { attempts: 100, everyMs: 20 } as const;
@@ -136,8 +136,8 @@ export class RedisClients {
 
   /** Even an `import()` of a loaded module can look for its file, so it must not run again. */
   async #load(isAllowed: () => boolean): Promise<Endpoint> {
-    const { Endpoint } = await import('./endpoint.js');
-    const { settingsOf } = await import('../commands/config.js');
+    const { Endpoint } = await import('./endpoint.ts');
+    const { settingsOf } = await import('../commands/config.ts');
     const { store, cluster, startedAtMs, data } = this.#deps;
     if (!isAllowed()) throw storeClosed();
     this.endpoint ??= new Endpoint(data(), cluster, store.services(), {

@@ -2,26 +2,26 @@
 
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
-import { limits } from '../../base/limits.js';
-import { attachEngine } from '../../cluster/app/attached-engine.js';
-import { LOCAL_READS } from '../../cluster/app/executor.js';
-import { LEADER_READS } from '../../cluster/partial/app/read-path.js';
-import { ThreadLink } from '../../native/thread-link.js';
-import { Acceptor, startsTls } from '../../net/acceptor.js';
-import { formatAddress, isLoopback } from '../../net/address.js';
-import { retryWhileInUse } from '../../net/address-in-use.js';
-import { withSharedReadBuffer, writeText } from '../../net/socket-io.js';
-import type { TlsMaterial } from '../../net/tls.js';
-import type { CheckedRespOptions, RespAddress } from '../../options/resp.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { StoreServices } from '../client.js';
-import { sharedClientSettings } from '../client-settings.js';
-import { PartialModeWatcher } from '../partial/topology.js';
-import { SharedCounters } from '../shared/shared-counters.js';
-import { TopologyWatcher } from '../topology/watcher.js';
-import type { ApplicationFunctions, RespWorkerSetup, WorkerFunctions } from './endpoint.js';
-import { listenOnPath, listenOnPort } from './listen.js';
-import { RespServer } from './server.js';
+import { limits } from '../../base/limits.ts';
+import { attachEngine } from '../../cluster/app/attached-engine.ts';
+import { LOCAL_READS } from '../../cluster/app/executor.ts';
+import { LEADER_READS } from '../../cluster/partial/app/read-path.ts';
+import { ThreadLink } from '../../native/thread-link.ts';
+import { Acceptor, startsTls } from '../../net/acceptor.ts';
+import { formatAddress, isLoopback } from '../../net/address.ts';
+import { retryWhileInUse } from '../../net/address-in-use.ts';
+import { withSharedReadBuffer, writeText } from '../../net/socket-io.ts';
+import type { TlsMaterial } from '../../net/tls.ts';
+import type { CheckedRespOptions, RespAddress } from '../../options/resp.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { StoreServices } from '../client.ts';
+import { sharedClientSettings } from '../client-settings.ts';
+import { PartialModeWatcher } from '../partial/topology.ts';
+import { SharedCounters } from '../shared/shared-counters.ts';
+import { TopologyWatcher } from '../topology/watcher.ts';
+import type { ApplicationFunctions, RespWorkerSetup, WorkerFunctions } from './endpoint.ts';
+import { listenOnPath, listenOnPort } from './listen.ts';
+import { RespServer } from './server.ts';
 
 const HANDSHAKE_LIMITS = { timeoutMs: 10_000, pendingMax: limits.respConnectionsMax };
 

@@ -1,26 +1,26 @@
 /** The requests of a connection to a process that lacks some shards. A read that a leader runs counts as one that waits for a barrier. */
 
-import { rethrowBug } from '../../base/bugs.js';
-import { limits } from '../../base/limits.js';
-import type { EncodedExecutor, Request } from '../../commands/executor.js';
-import { routeOf } from '../../engine/router.js';
-import type { Encoded } from '../../native/addon.js';
-import { PipelineState } from '../../native/pipeline.js';
-import { failure } from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
-import { type Dispatched, nameOf } from '../command.js';
-import { Dispatcher } from '../connection/dispatcher.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { limits } from '../../base/limits.ts';
+import type { EncodedExecutor, Request } from '../../commands/executor.ts';
+import { routeOf } from '../../engine/router.ts';
+import type { Encoded } from '../../native/addon.ts';
+import { PipelineState } from '../../native/pipeline.ts';
+import { failure } from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { type Dispatched, nameOf } from '../command.ts';
+import { Dispatcher } from '../connection/dispatcher.ts';
 import {
   type MayStart,
   type PendingCounts,
   type Pipeline,
   Pipelines,
   stateFor,
-} from '../connection/pipeline.js';
-import { ReplyBudget } from '../connection/reply-budget.js';
-import { redirectionOfRequest } from '../topology/redirect.js';
-import { isOutdated } from './topology.js';
-import { noteWrite } from './wait.js';
+} from '../connection/pipeline.ts';
+import { ReplyBudget } from '../connection/reply-budget.ts';
+import { redirectionOfRequest } from '../topology/redirect.ts';
+import { isOutdated } from './topology.ts';
+import { noteWrite } from './wait.ts';
 
 /** A new connection starts with about eight pending reads of lacked shards. */
 const FIRST_GUESS_BYTES = limits.respPendingBytesMax / 8;

@@ -1,26 +1,26 @@
 /** The steps of commands on a process that lacks some shards. Their leaders take its place. */
 import { createReadStream, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { logBug } from '../../base/bugs.js';
-import { LeaderPages, PartialModeReader } from '../../cluster/partial/app/leader-pages.js';
-import type { PartialModeSaveServices } from '../../cluster/partial/app/partial-saves.js';
-import type { LeaderReads } from '../../commands/partial-reads.js';
-import { RUNS_SCRIPT } from '../../commands/script-caller.js';
-import { largestShardOf } from '../../engine/partial/shard-memory.js';
-import { checkCopyIsComplete } from '../../engine/upstream-status.js';
-import { temporaryRdbPath } from '../../platform/temporary-files.js';
-import { error, integer } from '../../resp/codec/encode.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { Client, ServerContext, StoreServices } from '../client.js';
-import { fieldsOf, type ShardSizes } from '../commands/keyspace-info.js';
-import { ALMOST_FULL, human, size } from '../commands/memory.js';
-import type { Distribution, MemoryScope, SnapshotFile, SnapshotOptions } from '../distribution.js';
-import { DECLARED, startLink } from '../replication/commands.js';
-import { PIECE_BYTES } from '../replication/snapshot-file.js';
-import { confirmedInTime, lacksMajority, readableShards, topologyOf } from '../topology/view.js';
-import { isTrackedRead } from '../tracking.js';
-import { type CLUSTER_STEPS, confirmsLeaders, votesOf, withSubstitutes } from './topology.js';
-import { awaitedIndexes, awaitedStatus, disksWith, followersWith } from './wait.js';
+import { logBug } from '../../base/bugs.ts';
+import { LeaderPages, PartialModeReader } from '../../cluster/partial/app/leader-pages.ts';
+import type { PartialModeSaveServices } from '../../cluster/partial/app/partial-saves.ts';
+import type { LeaderReads } from '../../commands/partial-reads.ts';
+import { RUNS_SCRIPT } from '../../commands/script-caller.ts';
+import { largestShardOf } from '../../engine/partial/shard-memory.ts';
+import { checkCopyIsComplete } from '../../engine/upstream-status.ts';
+import { temporaryRdbPath } from '../../platform/temporary-files.ts';
+import { error, integer } from '../../resp/codec/encode.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { Client, ServerContext, StoreServices } from '../client.ts';
+import { fieldsOf, type ShardSizes } from '../commands/keyspace-info.ts';
+import { ALMOST_FULL, human, size } from '../commands/memory.ts';
+import type { Distribution, MemoryScope, SnapshotFile, SnapshotOptions } from '../distribution.ts';
+import { DECLARED, startLink } from '../replication/commands.ts';
+import { PIECE_BYTES } from '../replication/snapshot-file.ts';
+import { confirmedInTime, lacksMajority, readableShards, topologyOf } from '../topology/view.ts';
+import { isTrackedRead } from '../tracking.ts';
+import { type CLUSTER_STEPS, confirmsLeaders, votesOf, withSubstitutes } from './topology.ts';
+import { awaitedIndexes, awaitedStatus, disksWith, followersWith } from './wait.ts';
 
 /** The stream consists of the writes that one process applies. With partial replication, these are only those of some shards. */
 const NO_REPLICAS =

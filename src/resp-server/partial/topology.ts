@@ -1,15 +1,15 @@
 /** The topology of a cluster in which shards fail separately, and move. */
-import type { LeaderReads } from '../../commands/partial-reads.js';
-import { shardOfSlot } from '../../engine/router.js';
-import { majority } from '../../raft/quorum.js';
-import { array, bulk, record } from '../../resp/codec/encode.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { Client, ServerContext } from '../client.js';
-import type { Distribution } from '../distribution.js';
-import type { Node, Topology, Votes } from '../nodes.js';
-import { rangeReply, rangesOf, replicasOf } from '../topology/cluster.js';
-import { confirmedInTime, lacksMajority, votesOfMembers } from '../topology/view.js';
-import { TopologyWatcher } from '../topology/watcher.js';
+import type { LeaderReads } from '../../commands/partial-reads.ts';
+import { shardOfSlot } from '../../engine/router.ts';
+import { majority } from '../../raft/quorum.ts';
+import { array, bulk, record } from '../../resp/codec/encode.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { Client, ServerContext } from '../client.ts';
+import type { Distribution } from '../distribution.ts';
+import type { Node, Topology, Votes } from '../nodes.ts';
+import { rangeReply, rangesOf, replicasOf } from '../topology/cluster.ts';
+import { confirmedInTime, lacksMajority, votesOfMembers } from '../topology/view.ts';
+import { TopologyWatcher } from '../topology/watcher.ts';
 
 /**
  * Waits for the elections of all shards, but only shard 0 has to confirm that this peer is in the majority. A slow leader

@@ -1,12 +1,12 @@
 /** `WAIT` and `WAITAOF`, where each shard has its own copies. */
 
-import { limits } from '../../base/limits.js';
-import { within } from '../../base/wait.js';
-import type { LeaderReads } from '../../commands/partial-reads.js';
-import type { ShardStatus, StoreStatus } from '../../status/status.js';
-import type { Client, ServerContext } from '../client.js';
-import { connectedNames } from '../commands/wait.js';
-import type { Goal } from '../distribution.js';
+import { limits } from '../../base/limits.ts';
+import { within } from '../../base/wait.ts';
+import type { LeaderReads } from '../../commands/partial-reads.ts';
+import type { ShardStatus, StoreStatus } from '../../status/status.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { connectedNames } from '../commands/wait.ts';
+import type { Goal } from '../distribution.ts';
 
 const WRITTEN_SHARDS = new WeakMap<Client, Set<number>>();
 

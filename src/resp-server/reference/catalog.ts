@@ -3,30 +3,30 @@
  * table, which has the arity, the flags and the keys. The commands of connections and of the server have no row, so
  * their entries have these facts, too.
  */
-import { factOf, subcommandOf } from '../../commands/facts.js';
-import type { Category, CommandFact, CommandFlag, CommandTip, KeyUse } from '../../native/addon-commands.js';
-import { BITMAP } from './groups/bitmap.js';
-import { CLUSTER } from './groups/cluster.js';
-import { CONNECTION } from './groups/connection.js';
-import type { DispatchFlag, Entries, Entry, Version } from './groups/entry.js';
-import { GENERIC } from './groups/generic.js';
-import { GEO } from './groups/geo.js';
-import { HASH } from './groups/hash.js';
-import { HYPERLOGLOG } from './groups/hyperloglog.js';
-import { INTERNAL } from './groups/internal.js';
-import { LIST } from './groups/list.js';
-import { PUBSUB } from './groups/pubsub.js';
-import { SCRIPTING } from './groups/scripting.js';
-import { SENTINEL } from './groups/sentinel.js';
-import { SERVER } from './groups/server.js';
-import { SET } from './groups/set.js';
-import { SORTED_SET } from './groups/sorted-set.js';
-import { STREAM } from './groups/stream.js';
-import { STRING } from './groups/string.js';
-import { TRANSACTIONS } from './groups/transactions.js';
-import { isMovable, type KeySpec, keySpecsOf, rowKeySpecs } from './key-specs.js';
-import { fewestArguments, isVariadic, type Parameter, parseSyntax } from './syntax.js';
-import { categoriesOf, inherit, rowFlags, type Traits } from './traits.js';
+import { factOf, subcommandOf } from '../../commands/facts.ts';
+import type { Category, CommandFact, CommandFlag, CommandTip, KeyUse } from '../../native/addon-commands.ts';
+import { BITMAP } from './groups/bitmap.ts';
+import { CLUSTER } from './groups/cluster.ts';
+import { CONNECTION } from './groups/connection.ts';
+import type { DispatchFlag, Entries, Entry, Version } from './groups/entry.ts';
+import { GENERIC } from './groups/generic.ts';
+import { GEO } from './groups/geo.ts';
+import { HASH } from './groups/hash.ts';
+import { HYPERLOGLOG } from './groups/hyperloglog.ts';
+import { INTERNAL } from './groups/internal.ts';
+import { LIST } from './groups/list.ts';
+import { PUBSUB } from './groups/pubsub.ts';
+import { SCRIPTING } from './groups/scripting.ts';
+import { SENTINEL } from './groups/sentinel.ts';
+import { SERVER } from './groups/server.ts';
+import { SET } from './groups/set.ts';
+import { SORTED_SET } from './groups/sorted-set.ts';
+import { STREAM } from './groups/stream.ts';
+import { STRING } from './groups/string.ts';
+import { TRANSACTIONS } from './groups/transactions.ts';
+import { isMovable, type KeySpec, keySpecsOf, rowKeySpecs } from './key-specs.ts';
+import { fewestArguments, isVariadic, type Parameter, parseSyntax } from './syntax.ts';
+import { categoriesOf, inherit, rowFlags, type Traits } from './traits.ts';
 
 /** The groups by their names in `COMMAND DOCS`. */
 const GROUPS: Readonly<Record<string, Entries>> = {

@@ -1,6 +1,6 @@
 /** Key specifications: the rules with which clients and proxies find the keys of a request. */
-import type { CommandFact, KeyFlag, KeyUse } from '../../native/addon-commands.js';
-import { fewestArguments, type Parameter } from './syntax.js';
+import type { CommandFact, KeyFlag, KeyUse } from '../../native/addon-commands.ts';
+import { fewestArguments, type Parameter } from './syntax.ts';
 
 /** Where some keys of a command are. */
 export interface KeySpec {

@@ -1,10 +1,10 @@
 /** Finds the description, the keys and the command of a request. */
-import { mayBlock } from '../../commands/blocking/blocking-request.js';
-import { factOf } from '../../commands/facts.js';
-import type { CommandFact } from '../../native/addon.js';
-import { nameOf } from '../../resp/codec/arguments.js';
-import { CATALOG, type Description } from './catalog.js';
-import { findKeys } from './key-specs.js';
+import { mayBlock } from '../../commands/blocking/blocking-request.ts';
+import { factOf } from '../../commands/facts.ts';
+import type { CommandFact } from '../../native/addon.ts';
+import { nameOf } from '../../resp/codec/arguments.ts';
+import { CATALOG, type Description } from './catalog.ts';
+import { findKeys } from './key-specs.ts';
 
 /** Returns the command or subcommand of a request, or `undefined` if it is unknown or internal. */
 export function descriptionOf(argv: readonly Buffer[], name = nameOf(argv[0])): Description | undefined {

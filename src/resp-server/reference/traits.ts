@@ -4,8 +4,8 @@ import {
   type Category,
   type CommandFact,
   type CommandFlag,
-} from '../../native/addon-commands.js';
-import type { DispatchFlag } from './groups/entry.js';
+} from '../../native/addon-commands.ts';
+import type { DispatchFlag } from './groups/entry.ts';
 
 /** What a command declares, in its native row or else in its entry. */
 export interface Traits extends Pick<CommandFact, 'flags' | 'categories' | 'tips' | 'keyUses'> {

@@ -1,9 +1,9 @@
-import { limits } from '../../base/limits.js';
-import { native } from '../../native/addon.js';
-import { inspectWhenUnlocked } from '../../native/inspection.js';
-import { RDB_VERSIONS } from '../../rdb/save.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
+import { limits } from '../../base/limits.ts';
+import { native } from '../../native/addon.ts';
+import { inspectWhenUnlocked } from '../../native/inspection.ts';
+import { RDB_VERSIONS } from '../../rdb/save.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
 import {
   type CommandTable,
   countGoalOf,
@@ -14,10 +14,10 @@ import {
   poll,
   type Run,
   SYNTAX_ERROR,
-} from '../command.js';
-import type { WantedPosition } from '../distribution.js';
-import { activityId } from '../statistics.js';
-import { catchUp, RedisReplicaLink, type RedisReplicaOptions } from './link.js';
+} from '../command.ts';
+import type { WantedPosition } from '../distribution.ts';
+import { activityId } from '../statistics.ts';
+import { catchUp, RedisReplicaLink, type RedisReplicaOptions } from './link.ts';
 
 /** The first major version of Valkey with expiring hash fields. Redis does not send its version. */
 const FIELD_EXPIRY_VERSION = 9;

@@ -1,8 +1,8 @@
 /** The Redis replicas of this peer in `INFO` and `ROLE`. Their offsets count bytes, not log entries. */
-import { native } from '../../native/addon.js';
-import { splitAddress } from '../../net/address.js';
-import type { ServerContext } from '../client.js';
-import { activityId, type Field } from '../statistics.js';
+import { native } from '../../native/addon.ts';
+import { splitAddress } from '../../net/address.ts';
+import type { ServerContext } from '../client.ts';
+import { activityId, type Field } from '../statistics.ts';
 
 /** A line `slave0` of `INFO`. */
 export interface ReplicaRow {

@@ -1,23 +1,23 @@
 /** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/changes/backlog.rs`. */
 
 import { randomBytes } from 'node:crypto';
-import { logBug } from '../../base/bugs.js';
-import { ioError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { limits } from '../../base/limits.js';
-import { clearInterval, nextTurn, setInterval } from '../../base/timers.js';
-import { Waiters } from '../../base/wait.js';
-import { requestOf } from '../../commands/client-api.js';
-import { checkCopyIsComplete } from '../../engine/upstream-status.js';
-import { native } from '../../native/addon.js';
-import type { NativeBacklogReader } from '../../native/addon-backlog.js';
-import { wakeUpSocket } from '../../native/wake-up-socket.js';
-import { formatAddress, splitAddress } from '../../net/address.js';
-import * as encode from '../../resp/codec/encode.js';
-import { errorOfLine } from '../../resp/codec/reply.js';
-import type { Client, ServerContext } from '../client.js';
-import type { SnapshotFile, SnapshotOptions, WantedPosition } from '../distribution.js';
-import { activityId } from '../statistics.js';
+import { logBug } from '../../base/bugs.ts';
+import { ioError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { limits } from '../../base/limits.ts';
+import { clearInterval, nextTurn, setInterval } from '../../base/timers.ts';
+import { Waiters } from '../../base/wait.ts';
+import { requestOf } from '../../commands/client-api.ts';
+import { checkCopyIsComplete } from '../../engine/upstream-status.ts';
+import { native } from '../../native/addon.ts';
+import type { NativeBacklogReader } from '../../native/addon-backlog.ts';
+import { wakeUpSocket } from '../../native/wake-up-socket.ts';
+import { formatAddress, splitAddress } from '../../net/address.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { errorOfLine } from '../../resp/codec/reply.ts';
+import type { Client, ServerContext } from '../client.ts';
+import type { SnapshotFile, SnapshotOptions, WantedPosition } from '../distribution.ts';
+import { activityId } from '../statistics.ts';
 
 const TICK_MS = 1_000;
 /** An idle stream gets a `PING` after this number of ticks. */

@@ -2,16 +2,16 @@
 
 import { closeSync, createReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { attempt } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { checkCopyIsComplete } from '../../engine/upstream-status.js';
-import { type NativeSnapshot, native } from '../../native/addon.js';
-import { inspect } from '../../native/inspection.js';
-import { openPrivateSync } from '../../platform/private-files.js';
-import { temporaryRdbPath } from '../../platform/temporary-files.js';
-import { mayNeedNewerVersion, saveSnapshot, takeSnapshot } from '../../rdb/save.js';
-import type { ServerContext } from '../client.js';
-import type { SnapshotFile, SnapshotOptions } from '../distribution.js';
+import { attempt } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { checkCopyIsComplete } from '../../engine/upstream-status.ts';
+import { type NativeSnapshot, native } from '../../native/addon.ts';
+import { inspect } from '../../native/inspection.ts';
+import { openPrivateSync } from '../../platform/private-files.ts';
+import { temporaryRdbPath } from '../../platform/temporary-files.ts';
+import { mayNeedNewerVersion, saveSnapshot, takeSnapshot } from '../../rdb/save.ts';
+import type { ServerContext } from '../client.ts';
+import type { SnapshotFile, SnapshotOptions } from '../distribution.ts';
 
 export const PIECE_BYTES = 512 * 1024;
 

@@ -1,5 +1,5 @@
 /** A JSON value that the servers of both threads can read and change, even while the other thread is busy. */
-import { HoldfastError } from '../../base/errors.js';
+import { HoldfastError } from '../../base/errors.ts';
 
 /** The positions of the integers before the JSON text. */
 const LOCK = 0;

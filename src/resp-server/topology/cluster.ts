@@ -1,9 +1,9 @@
 /** `CLUSTER`, `READONLY`, `READWRITE` and `ASKING`. */
-import { firstSlotOf, SLOTS } from '../../engine/router.js';
-import { native } from '../../native/addon.js';
-import { formatNodeAddress } from '../../net/address.js';
-import { array, bulk, error, integer, OK, record, verbatim } from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
+import { firstSlotOf, SLOTS } from '../../engine/router.ts';
+import { native } from '../../native/addon.ts';
+import { formatNodeAddress } from '../../net/address.ts';
+import { array, bulk, error, integer, OK, record, verbatim } from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
 import {
   type ConnectionCommand,
   excerpt,
@@ -12,11 +12,11 @@ import {
   integerOf,
   NOT_INTEGER,
   type Run,
-} from '../command.js';
-import type { Node, SlotRange, Topology } from '../nodes.js';
-import { sum } from '../statistics.js';
-import { keysInSlot } from './per-node.js';
-import { confirmedTopology, presentTopology, whyNoMaster } from './view.js';
+} from '../command.ts';
+import type { Node, SlotRange, Topology } from '../nodes.ts';
+import { sum } from '../statistics.ts';
+import { keysInSlot } from './per-node.ts';
+import { confirmedTopology, presentTopology, whyNoMaster } from './view.ts';
 
 type Describe = (topology: Topology, client: Client, server: ServerContext) => string;
 

@@ -7,11 +7,11 @@
  * is usually no older than the connections. So a master omits a shard only if one other master has had it during the
  * whole connection. The price is that an old connection can return keys that another master returns too.
  */
-import { limits } from '../../base/limits.js';
-import { native } from '../../native/addon.js';
-import type { Client } from '../client.js';
-import type { Topology } from '../nodes.js';
-import { readableShards } from './view.js';
+import { limits } from '../../base/limits.ts';
+import { native } from '../../native/addon.ts';
+import type { Client } from '../client.ts';
+import type { Topology } from '../nodes.ts';
+import { readableShards } from './view.ts';
 
 /** The tag of a cursor whose scan includes all shards, so that no change of a master affects it. */
 export const ALL_SHARDS_TAG = 15;

@@ -5,17 +5,17 @@
  * `coverage.ts` explains which further shards are included after the masters have changed.
  */
 
-import { nextTurn } from '../../base/timers.js';
-import { requestOf } from '../../commands/client-api.js';
-import type { ReadStrategy } from '../../commands/executor.js';
-import { subcommandOf } from '../../commands/facts.js';
-import { shardOfSlot } from '../../engine/router.js';
-import { type Encoded, native } from '../../native/addon.js';
-import * as encode from '../../resp/codec/encode.js';
-import { decodeMessages, decodeOrThrow, splitArray } from '../../resp/codec/reply.js';
-import type { Client, ServerContext } from '../client.js';
-import { type ClientRequest, excerpt, nameOf } from '../command.js';
-import type { Topology } from '../nodes.js';
+import { nextTurn } from '../../base/timers.ts';
+import { requestOf } from '../../commands/client-api.ts';
+import type { ReadStrategy } from '../../commands/executor.ts';
+import { subcommandOf } from '../../commands/facts.ts';
+import { shardOfSlot } from '../../engine/router.ts';
+import { type Encoded, native } from '../../native/addon.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import { decodeMessages, decodeOrThrow, splitArray } from '../../resp/codec/reply.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { type ClientRequest, excerpt, nameOf } from '../command.ts';
+import type { Topology } from '../nodes.ts';
 import {
   ALL_SHARDS_TAG,
   coveredShards,
@@ -23,8 +23,8 @@ import {
   splitCursor,
   tagOf,
   takesReplicaForMaster,
-} from './coverage.js';
-import { lacksMajority, passesBarrier, presentTopology, readableShards, whyNoMaster } from './view.js';
+} from './coverage.ts';
+import { lacksMajority, passesBarrier, presentTopology, readableShards, whyNoMaster } from './view.ts';
 
 /** The cursor at which the scan of one shard begins and ends. */
 const FIRST_CURSOR = '0';

@@ -3,16 +3,16 @@
  * harm. During an election, requests wait for the new leader.
  */
 
-import { shardOfSlot } from '../../engine/router.js';
-import { native } from '../../native/addon.js';
-import { formatNodeAddress } from '../../net/address.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
-import type { Gate } from '../gate.js';
-import type { Node } from '../nodes.js';
-import type { Description } from '../reference/catalog.js';
-import { descriptionOf, keysOf } from '../reference/requests.js';
-import { lacksMajority, whyNoMaster } from './view.js';
+import { shardOfSlot } from '../../engine/router.ts';
+import { native } from '../../native/addon.ts';
+import { formatNodeAddress } from '../../net/address.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
+import type { Gate } from '../gate.ts';
+import type { Node } from '../nodes.ts';
+import type { Description } from '../reference/catalog.ts';
+import { descriptionOf, keysOf } from '../reference/requests.ts';
+import { lacksMajority, whyNoMaster } from './view.ts';
 
 /** Each peer receives the messages of all shards. So a subscription need not move with the leader. */
 const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe'];

@@ -1,11 +1,11 @@
 /** `SENTINEL`. Each member with a RESP port acts as a sentinel, and reports shard 0's master. */
-import type { ReplyEncoding } from '../../native/addon.js';
-import { formatAddress } from '../../net/address.js';
-import { array, bulk, error, map, nilArray, OK, status } from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
-import { type Family, family, type Run } from '../command.js';
-import type { Node, Topology } from '../nodes.js';
-import { CONFIRM_MS, confirmedTopology, presentTopology, whyNoMaster } from './view.js';
+import type { ReplyEncoding } from '../../native/addon.ts';
+import { formatAddress } from '../../net/address.ts';
+import { array, bulk, error, map, nilArray, OK, status } from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
+import { type Family, family, type Run } from '../command.ts';
+import type { Node, Topology } from '../nodes.ts';
+import { CONFIRM_MS, confirmedTopology, presentTopology, whyNoMaster } from './view.ts';
 
 type Fields = Readonly<Record<string, string | number>>;
 type Answer = (client: Client, server: ServerContext) => Promise<string>;

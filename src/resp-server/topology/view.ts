@@ -2,16 +2,16 @@
 
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
-import { rethrowBug } from '../../base/bugs.js';
-import { within } from '../../base/wait.js';
-import { requestOf } from '../../commands/client-api.js';
-import type { ReadStrategy } from '../../commands/executor.js';
-import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.js';
-import { majority } from '../../raft/quorum.js';
-import { onePerName } from '../../status/peers.js';
-import type { PeerStatus, StoreStatus } from '../../status/status.js';
-import type { Client, ServerContext } from '../client.js';
-import type { Node, Topology, Votes } from '../nodes.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { within } from '../../base/wait.ts';
+import { requestOf } from '../../commands/client-api.ts';
+import type { ReadStrategy } from '../../commands/executor.ts';
+import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.ts';
+import { majority } from '../../raft/quorum.ts';
+import { onePerName } from '../../status/peers.ts';
+import type { PeerStatus, StoreStatus } from '../../status/status.ts';
+import type { Client, ServerContext } from '../client.ts';
+import type { Node, Topology, Votes } from '../nodes.ts';
 
 /** How long a reply waits for the leaders. Clients ask another peer if this one names no master. */
 export const CONFIRM_MS = 1_000;

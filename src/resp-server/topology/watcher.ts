@@ -1,11 +1,11 @@
-import { rethrowBug } from '../../base/bugs.js';
-import { native } from '../../native/addon.js';
-import { formatAddress } from '../../net/address.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../client.js';
-import type { Node, Topology } from '../nodes.js';
-import { masterNameOf, replicasOf, sentinelsOf } from './sentinel.js';
-import { topologyOf } from './view.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { native } from '../../native/addon.ts';
+import { formatAddress } from '../../net/address.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../client.ts';
+import type { Node, Topology } from '../nodes.ts';
+import { masterNameOf, replicasOf, sentinelsOf } from './sentinel.ts';
+import { topologyOf } from './view.ts';
 
 /** A master, a replica or a sentinel in the messages of Sentinel. */
 interface Instance {

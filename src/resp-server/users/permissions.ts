@@ -1,15 +1,15 @@
 /** What a user may do. `native/src/command/permissions.rs` checks requests, and describes the encoding. */
 
-import type { Request } from '../../commands/executor.js';
-import { factOf } from '../../commands/facts.js';
-import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
-import { native } from '../../native/addon.js';
-import type { Denial } from '../../native/addon-activity.js';
-import { answered } from '../../native/answered.js';
-import { excerpt, nameOf } from '../../resp/codec/arguments.js';
-import { COMMAND_LIST, type Description } from '../reference/catalog.js';
-import { carriedRequest, descriptionOf } from '../reference/requests.js';
-import { hasAllKeys, isFirstArgumentRule, type Selector, type User } from './rules.js';
+import type { Request } from '../../commands/executor.ts';
+import { factOf } from '../../commands/facts.ts';
+import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.ts';
+import { native } from '../../native/addon.ts';
+import type { Denial } from '../../native/addon-activity.ts';
+import { answered } from '../../native/answered.ts';
+import { excerpt, nameOf } from '../../resp/codec/arguments.ts';
+import { COMMAND_LIST, type Description } from '../reference/catalog.ts';
+import { carriedRequest, descriptionOf } from '../reference/requests.ts';
+import { hasAllKeys, isFirstArgumentRule, type Selector, type User } from './rules.ts';
 
 const SCRIPT_COMMANDS = COMMAND_LIST.filter(
   ({ name }) => factOf(name) !== undefined || ['select', 'info'].includes(name),

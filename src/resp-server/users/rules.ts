@@ -1,6 +1,6 @@
 /** Users as plain data, and the rules of `ACL SETUSER` that change them. Texts have one character for each byte. */
 import { createHash, randomUUID } from 'node:crypto';
-import { CATALOG } from '../reference/catalog.js';
+import { CATALOG } from '../reference/catalog.ts';
 
 /** Commands, with the keys and channels that they may use. */
 export interface Selector {

@@ -1,13 +1,13 @@
 /** Creates the users from the options of a store and from an ACL file. */
 
-import { rethrowBug } from '../../base/bugs.js';
-import { HoldfastError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { native } from '../../native/addon.js';
-import type { CheckedRespOptions } from '../../options/resp.js';
-import { readConfigFile } from '../../platform/files.js';
-import { type ValueMemory, valueMemory } from '../shared/shared-value.js';
-import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } from './rules.js';
+import { rethrowBug } from '../../base/bugs.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { native } from '../../native/addon.ts';
+import type { CheckedRespOptions } from '../../options/resp.ts';
+import { readConfigFile } from '../../platform/files.ts';
+import { type ValueMemory, valueMemory } from '../shared/shared-value.ts';
+import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } from './rules.ts';
 
 /** Size of all users as JSON. */
 const STATE_BYTES_MAX = 4 * 1024 * 1024;

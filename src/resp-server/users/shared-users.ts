@@ -3,16 +3,16 @@
  * in-process clients and the console log in on standbys too, and can change users there. For each name, the newest change
  * wins. Nothing is stored, so the directory never contains the digest of a password.
  */
-import { logBug } from '../../base/bugs.js';
-import { digestOf } from '../../base/digest.js';
-import { HoldfastError } from '../../base/errors.js';
-import { sleep } from '../../base/timers.js';
-import { untilAborted } from '../../base/wait.js';
-import { type Cluster, isReply } from '../../engine/engine.js';
-import { native } from '../../native/addon.js';
-import { describeUser, type User } from './rules.js';
-import { readUsers } from './setup.js';
-import type { Users } from './users.js';
+import { logBug } from '../../base/bugs.ts';
+import { digestOf } from '../../base/digest.ts';
+import { HoldfastError } from '../../base/errors.ts';
+import { sleep } from '../../base/timers.ts';
+import { untilAborted } from '../../base/wait.ts';
+import { type Cluster, isReply } from '../../engine/engine.ts';
+import { native } from '../../native/addon.ts';
+import { describeUser, type User } from './rules.ts';
+import { readUsers } from './setup.ts';
+import type { Users } from './users.ts';
 
 /** How many deleted users are remembered for a process that has missed the deletion, besides configured ones. */
 const DELETED_MAX = 1_000;

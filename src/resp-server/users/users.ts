@@ -1,10 +1,10 @@
 /** The users of a store in this process. Both threads see a change before their next request. */
 import { timingSafeEqual } from 'node:crypto';
-import type { Request } from '../../commands/executor.js';
-import { SharedValue } from '../shared/shared-value.js';
-import { Permissions } from './permissions.js';
-import { hashOf, newUser, type User, withRules } from './rules.js';
-import { type AclSetup, type AclState, openSetup } from './setup.js';
+import type { Request } from '../../commands/executor.ts';
+import { SharedValue } from '../shared/shared-value.ts';
+import { Permissions } from './permissions.ts';
+import { hashOf, newUser, type User, withRules } from './rules.ts';
+import { type AclSetup, type AclState, openSetup } from './setup.ts';
 
 /** The user of in-process clients until they send `AUTH`. No command can change it. */
 export const TRUSTED: User = withRules(newUser('default'), ['on', '~*', '&*', '+@all']);

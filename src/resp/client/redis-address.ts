@@ -1,9 +1,9 @@
 /** Parses `redis://` and `rediss://` addresses. */
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
-import { HoldfastError } from '../../base/errors.js';
-import { formatAddress, splitAddress } from '../../net/address.js';
-import { type ClientTlsOptions, checkClientTls } from '../../options/tls.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { formatAddress, splitAddress } from '../../net/address.ts';
+import { type ClientTlsOptions, checkClientTls } from '../../options/tls.ts';
 
 /** Address and credentials of a Redis server. */
 export interface RedisAddress {

@@ -1,10 +1,10 @@
 /** The time limit and the errors that all connections to Redis share. */
 
-import { HoldfastError, withoutArguments } from '../../base/errors.js';
-import { isError, messageOf } from '../../base/kinds.js';
-import { within } from '../../base/wait.js';
-import { replyTimers } from '../../net/reply-timers.js';
-import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
+import { HoldfastError, withoutArguments } from '../../base/errors.ts';
+import { isError, messageOf } from '../../base/kinds.ts';
+import { within } from '../../base/wait.ts';
+import { replyTimers } from '../../net/reply-timers.ts';
+import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.ts';
 
 /** Limits for connecting and for single requests. They do not apply to pipelines. */
 export interface ConnectLimits {

@@ -3,15 +3,15 @@ import { once } from 'node:events';
 import { connect as connectPlain, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
-import { isBug } from '../../base/bugs.js';
-import { HoldfastError, internalError, protocolError, withoutArguments } from '../../base/errors.js';
-import { isError } from '../../base/kinds.js';
-import { clearTimeout, setTimeout } from '../../base/timers.js';
-import type { Argument, ReplyValue } from '../../native/addon.js';
-import { serverNameOf } from '../../net/tls.js';
-import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
-import { type ConnectLimits, failureOf, inTime } from './redis-client.js';
-import { RespClient, streamError } from './resp-client.js';
+import { isBug } from '../../base/bugs.ts';
+import { HoldfastError, internalError, protocolError, withoutArguments } from '../../base/errors.ts';
+import { isError } from '../../base/kinds.ts';
+import { clearTimeout, setTimeout } from '../../base/timers.ts';
+import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { serverNameOf } from '../../net/tls.ts';
+import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.ts';
+import { type ConnectLimits, failureOf, inTime } from './redis-client.ts';
+import { RespClient, streamError } from './resp-client.ts';
 
 /** Errors for a password that is not needed. */
 const OPEN_TO_ALL = /without any password configured|no password is set/;

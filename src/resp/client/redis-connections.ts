@@ -1,5 +1,5 @@
-import { HoldfastError } from '../../base/errors.js';
-import type { RedisConnection } from './redis-connection.js';
+import { HoldfastError } from '../../base/errors.ts';
+import type { RedisConnection } from './redis-connection.ts';
 
 /** The connections of a restore, one for each Redis server. They are opened on demand. */
 export class RedisConnections {

@@ -1,8 +1,8 @@
 /** The distribution of hash slots in a Redis Cluster. */
 
-import { splitAddress } from '../../net/address.js';
-import { type RedisAddress, redisLabel } from './redis-address.js';
-import { codeOf } from './redis-client.js';
+import { splitAddress } from '../../net/address.ts';
+import { type RedisAddress, redisLabel } from './redis-address.ts';
+import { codeOf } from './redis-client.ts';
 
 /** A range of slots and its master. */
 export interface SlotRange {

@@ -3,15 +3,15 @@
  * connection is closed after the last byte of the file. No offset is acknowledged, so the server does not
  * count this replica.
  */
-import { backoffMs, type PauseRange } from '../../base/backoff.js';
-import { HoldfastError, protocolError } from '../../base/errors.js';
-import { sleep } from '../../base/timers.js';
-import { writerWithHeadroom } from '../../disk/log-headroom.js';
-import { ofFile } from '../../platform/new-file.js';
-import { openPrivate } from '../../platform/private-files.js';
-import type { RedisAddress } from './redis-address.js';
-import { type ReachOptions, RedisConnection } from './redis-connection.js';
-import { isTemporaryForReplica } from './temporary-errors.js';
+import { backoffMs, type PauseRange } from '../../base/backoff.ts';
+import { HoldfastError, protocolError } from '../../base/errors.ts';
+import { sleep } from '../../base/timers.ts';
+import { writerWithHeadroom } from '../../disk/log-headroom.ts';
+import { ofFile } from '../../platform/new-file.ts';
+import { openPrivate } from '../../platform/private-files.ts';
+import type { RedisAddress } from './redis-address.ts';
+import { type ReachOptions, RedisConnection } from './redis-connection.ts';
+import { isTemporaryForReplica } from './temporary-errors.ts';
 
 /** Options of a dump. */
 export interface DumpOptions extends ReachOptions {

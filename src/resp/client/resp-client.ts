@@ -1,11 +1,11 @@
 /** The client for all code that sends requests in RESP and awaits their replies in order. */
 import type { Duplex } from 'node:stream';
-import { HoldfastError, ioError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import type { Argument, ReplyValue } from '../../native/addon.js';
-import { decodeReply, replyError } from '../codec/reply.js';
-import { type ReplyLimits, ReplySplitter } from '../codec/reply-splitter.js';
-import { encodeCommands } from '../codec/request-encoder.js';
+import { HoldfastError, ioError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { decodeReply, replyError } from '../codec/reply.ts';
+import { type ReplyLimits, ReplySplitter } from '../codec/reply-splitter.ts';
+import { encodeCommands } from '../codec/request-encoder.ts';
 
 /** Maximum length of a protocol line. */
 const LINE_BYTES_MAX = 64 * 1024;

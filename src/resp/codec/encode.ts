@@ -3,10 +3,10 @@
  * replies of the others.
  */
 
-import { isBug, logBug } from '../../base/bugs.js';
-import { HoldfastError, internalError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import type { Encoded, ReplyEncoding } from '../../native/addon.js';
+import { isBug, logBug } from '../../base/bugs.ts';
+import { HoldfastError, internalError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import type { Encoded, ReplyEncoding } from '../../native/addon.ts';
 
 export const OK = '+OK\r\n';
 

@@ -1,5 +1,5 @@
 /** Parses inline commands: arguments separated by spaces, with quotes and escapes as in Redis. */
-import { ProtocolError } from './protocol-error.js';
+import { ProtocolError } from './protocol-error.ts';
 
 const SPACE = new Set([0x20, 0x09, 0x0a, 0x0b, 0x0c, 0x0d, 0x00]);
 const DOUBLE_QUOTE = 0x22;

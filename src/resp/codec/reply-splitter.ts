@@ -1,7 +1,7 @@
 /** Splits the bytes of a connection into replies. `decodeReply` decodes them. */
 
-import { tagged } from '../../base/error-tags.js';
-import { protocolError } from '../../base/errors.js';
+import { tagged } from '../../base/error-tags.ts';
+import { protocolError } from '../../base/errors.ts';
 
 const CARRIAGE_RETURN = 0x0d;
 const LINE_END_BYTES = 2;

@@ -5,11 +5,11 @@
  * that of RESP2.
  */
 
-import { isBug, logBug } from '../../base/bugs.js';
-import { tagged, tagOf } from '../../base/error-tags.js';
-import { HoldfastError, internalError, protocolError } from '../../base/errors.js';
-import { isError, messageOf } from '../../base/kinds.js';
-import type { Encoded, ReplyValue } from '../../native/addon.js';
+import { isBug, logBug } from '../../base/bugs.ts';
+import { tagged, tagOf } from '../../base/error-tags.ts';
+import { HoldfastError, internalError, protocolError } from '../../base/errors.ts';
+import { isError, messageOf } from '../../base/kinds.ts';
+import type { Encoded, ReplyValue } from '../../native/addon.ts';
 
 const LINE_END_BYTES = 2;
 const CARRIAGE_RETURN = 0x0d;

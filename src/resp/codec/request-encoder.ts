@@ -1,5 +1,5 @@
 /** Encodes requests as RESP arrays of bulk strings: for the log, for a peer's RESP server, and for Redis servers. */
-import type { Argument, Encoded } from '../../native/addon.js';
+import type { Argument, Encoded } from '../../native/addon.ts';
 
 const DOLLAR = 0x24;
 const STAR = 0x2a;

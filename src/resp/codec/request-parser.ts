@@ -1,7 +1,7 @@
 /** Parses the requests of a Redis client: arrays of bulk strings, or inline commands. Errors have the text of Redis. */
-import { limits } from '../../base/limits.js';
-import { splitInline } from './inline.js';
-import { ProtocolError } from './protocol-error.js';
+import { limits } from '../../base/limits.ts';
+import { splitInline } from './inline.ts';
+import { ProtocolError } from './protocol-error.ts';
 
 const STAR = 0x2a;
 const DOLLAR = 0x24;

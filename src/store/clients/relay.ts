@@ -7,17 +7,17 @@
  * Without the message, a write may have run. The relay then closes the client's connection and resends nothing.
  */
 import type { Duplex } from 'node:stream';
-import { backOff } from '../../base/backoff.js';
-import { logBug } from '../../base/bugs.js';
-import { setImmediate } from '../../base/timers.js';
-import { firstEvent } from '../../base/wait.js';
-import { type BlockingRequest, mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.js';
-import { native } from '../../native/addon.js';
-import { GOODBYE_PUSH } from '../../resp/codec/goodbye.js';
-import { ReplySplitter } from '../../resp/codec/reply-splitter.js';
-import { MemorySocket, type SocketServer } from '../../resp-server/endpoint/memory-socket.js';
-import { storeCommandOf } from '../../resp-server/reference/requests.js';
-import { SentRequest, Session } from './session.js';
+import { backOff } from '../../base/backoff.ts';
+import { logBug } from '../../base/bugs.ts';
+import { setImmediate } from '../../base/timers.ts';
+import { firstEvent } from '../../base/wait.ts';
+import { type BlockingRequest, mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.ts';
+import { native } from '../../native/addon.ts';
+import { GOODBYE_PUSH } from '../../resp/codec/goodbye.ts';
+import { ReplySplitter } from '../../resp/codec/reply-splitter.ts';
+import { MemorySocket, type SocketServer } from '../../resp-server/endpoint/memory-socket.ts';
+import { storeCommandOf } from '../../resp-server/reference/requests.ts';
+import { SentRequest, Session } from './session.ts';
 
 const GOODBYE_BYTES = Buffer.from(GOODBYE_PUSH);
 const ERROR_REPLY = 0x2d;

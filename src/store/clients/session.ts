@@ -1,6 +1,6 @@
 /** Tracks the state that a Redis client has set up on its connection, so that a new connection can restore it. */
-import { nameOf } from '../../resp/codec/arguments.js';
-import { decodeReply } from '../../resp/codec/reply.js';
+import { nameOf } from '../../resp/codec/arguments.ts';
+import { decodeReply } from '../../resp/codec/reply.ts';
 
 /** Commands that change a setting of the connection. Sending them again has no other effect. */
 const SETTINGS = /^(HELLO|AUTH|SELECT|READONLY|READWRITE|CLIENT (SETNAME|SETINFO|NO-EVICT|NO-TOUCH))$/;

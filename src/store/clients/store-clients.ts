@@ -1,14 +1,14 @@
 /** What the entry points for ioredis and node-redis have in common. */
 // The store imports this module with its first client. Node remembers a failed import, so a lack of descriptors at
 // that moment would refuse all later clients.
-import '../../resp-server/endpoint/endpoint.js';
+import '../../resp-server/endpoint/endpoint.ts';
 import type { Duplex } from 'node:stream';
-import { HoldfastError } from '../../base/errors.js';
-import { codeOf, isMisuse, messageOf } from '../../base/kinds.js';
-import { MemorySocket } from '../../resp-server/endpoint/memory-socket.js';
-import type { OpenPromise } from '../open/open-promise.js';
-import type { Store } from '../store.js';
-import { relay } from './relay.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { codeOf, isMisuse, messageOf } from '../../base/kinds.ts';
+import { MemorySocket } from '../../resp-server/endpoint/memory-socket.ts';
+import type { OpenPromise } from '../open/open-promise.ts';
+import type { Store } from '../store.ts';
+import { relay } from './relay.ts';
 
 /** The delay before a reconnect grows by this time with each attempt, up to the maximum. */
 export const RETRY_STEP_MS = 50;

@@ -1,12 +1,12 @@
 /** Applies the table of problems in `status/problems.ts` to this process, for the status, metrics and console. */
-import { messageOf } from '../../base/kinds.js';
-import { native } from '../../native/addon.js';
-import { clusterStatusOf } from '../../status/cluster.js';
-import type { Health, HealthState } from '../../status/health.js';
-import { memberRows } from '../../status/peers.js';
-import { type Problem, type ProcessFacts, problemsOf } from '../../status/problems.js';
-import type { StoreStatus } from '../../status/status.js';
-import type { StoreInside } from './health-source.js';
+import { messageOf } from '../../base/kinds.ts';
+import { native } from '../../native/addon.ts';
+import { clusterStatusOf } from '../../status/cluster.ts';
+import type { Health, HealthState } from '../../status/health.ts';
+import { memberRows } from '../../status/peers.ts';
+import { type Problem, type ProcessFacts, problemsOf } from '../../status/problems.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import type { StoreInside } from './health-source.ts';
 
 /** A store, and what was last read from it. */
 interface Observed extends Pick<ProcessFacts, 'peers' | 'metrics'> {

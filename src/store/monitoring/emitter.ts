@@ -2,12 +2,12 @@ import { AsyncResource } from 'node:async_hooks';
 import { Console } from 'node:console';
 import { channel } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
-import { HoldfastError } from '../../base/errors.js';
-import { printable } from '../../base/printable.js';
-import { native } from '../../native/addon.js';
-import type { StoreListeners } from '../../options/open.js';
-import { logLineOf } from '../../status/event-texts.js';
-import { EVENTS, type Logger, type StoreEvents } from '../../status/events.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { printable } from '../../base/printable.ts';
+import { native } from '../../native/addon.ts';
+import type { StoreListeners } from '../../options/open.ts';
+import { logLineOf } from '../../status/event-texts.ts';
+import { EVENTS, type Logger, type StoreEvents } from '../../status/events.ts';
 
 /** A message on the `holdfast:event` diagnostics channel. `detail` is the event's listener argument. */
 export type EventMessage = {

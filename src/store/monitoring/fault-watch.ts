@@ -1,11 +1,11 @@
-import { isBug } from '../../base/bugs.js';
-import { HoldfastError, internalError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { clearInterval, setInterval } from '../../base/timers.js';
-import { throwUncaught } from '../../base/uncaught.js';
-import type { Engine } from '../../engine/engine.js';
-import { native } from '../../native/addon.js';
-import type { StoreEmitter } from './emitter.js';
+import { isBug } from '../../base/bugs.ts';
+import { HoldfastError, internalError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { clearInterval, setInterval } from '../../base/timers.ts';
+import { throwUncaught } from '../../base/uncaught.ts';
+import type { Engine } from '../../engine/engine.ts';
+import { native } from '../../native/addon.ts';
+import type { StoreEmitter } from './emitter.ts';
 
 const KEEP_ALIVE_EVERY_MS = 3_600_000;
 

@@ -1,11 +1,11 @@
 /** What `Health` reads from each kind of store. */
-import type { Engine } from '../../engine/engine.js';
-import type { Users } from '../../resp-server/users/users.js';
-import type { HealthSource } from '../../status/health.js';
-import type { StoreEmitter } from './emitter.js';
-import type { FaultWatch } from './fault-watch.js';
-import type { StoreMetrics } from './metrics.js';
-import { formatPrometheus } from './prometheus.js';
+import type { Engine } from '../../engine/engine.ts';
+import type { Users } from '../../resp-server/users/users.ts';
+import type { HealthSource } from '../../status/health.ts';
+import type { StoreEmitter } from './emitter.ts';
+import type { FaultWatch } from './fault-watch.ts';
+import type { StoreMetrics } from './metrics.ts';
+import { formatPrometheus } from './prometheus.ts';
 
 /** @internal The parts of a store that the console reads. It finds them through `Health`, also during `open()`. */
 export interface StoreInside<Store> {

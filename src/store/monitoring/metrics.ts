@@ -1,17 +1,17 @@
 /** The result of `Store.metrics`, and the parts of it that come from the meters and from the addon. */
 
-import { logBug } from '../../base/bugs.js';
-import { addDuration, type Histogram, histogramOf, newDurations } from '../../base/histogram.js';
-import { residentBytes } from '../../base/shortage.js';
-import { countedCode, METER, type Meter } from '../../commands/api/meter.js';
-import type { Engine, LocalData } from '../../engine/engine.js';
-import { largestShardOf } from '../../engine/partial/shard-memory.js';
-import { native } from '../../native/addon.js';
-import type { SharedCounters } from '../../resp-server/shared/shared-counters.js';
-import type { StoreEvents } from '../../status/events.js';
-import type { ClusterMetrics, KeyspaceMetrics } from '../../status/metrics.js';
-import type { Problem } from '../../status/problems.js';
-import type { CertificateStatus } from '../../status/status.js';
+import { logBug } from '../../base/bugs.ts';
+import { addDuration, type Histogram, histogramOf, newDurations } from '../../base/histogram.ts';
+import { residentBytes } from '../../base/shortage.ts';
+import { countedCode, METER, type Meter } from '../../commands/api/meter.ts';
+import type { Engine, LocalData } from '../../engine/engine.ts';
+import { largestShardOf } from '../../engine/partial/shard-memory.ts';
+import { native } from '../../native/addon.ts';
+import type { SharedCounters } from '../../resp-server/shared/shared-counters.ts';
+import type { StoreEvents } from '../../status/events.ts';
+import type { ClusterMetrics, KeyspaceMetrics } from '../../status/metrics.ts';
+import type { Problem } from '../../status/problems.ts';
+import type { CertificateStatus } from '../../status/status.ts';
 
 /** The origin of a call: a promise-based method, `store.local`, `store.leased`, or a Redis client or light client. */
 export type CallSource = 'store' | 'local' | 'leased' | 'resp';

@@ -1,10 +1,10 @@
 /** Converts metrics to the text format of Prometheus. */
 
-import type { Histogram } from '../../base/histogram.js';
-import type { ClusterMetrics, KeyspaceMetrics, ShardMetrics } from '../../status/metrics.js';
-import { onePerName } from '../../status/peers.js';
-import { PROBLEM_NAMES } from '../../status/problems.js';
-import { allProcesses, type ClientMetrics, type StoreMetrics } from './metrics.js';
+import type { Histogram } from '../../base/histogram.ts';
+import type { ClusterMetrics, KeyspaceMetrics, ShardMetrics } from '../../status/metrics.ts';
+import { onePerName } from '../../status/peers.ts';
+import { PROBLEM_NAMES } from '../../status/problems.ts';
+import { allProcesses, type ClientMetrics, type StoreMetrics } from './metrics.ts';
 
 type Labels = Readonly<Record<string, string | number>>;
 type Value = number | boolean | Histogram;

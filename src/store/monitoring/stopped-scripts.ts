@@ -1,8 +1,8 @@
-import { logBug } from '../../base/bugs.js';
-import { everyTick } from '../../base/ticks.js';
-import { queueMicrotask } from '../../base/timers.js';
-import { type NativeHandle, native } from '../../native/addon.js';
-import type { StoreEmitter } from './emitter.js';
+import { logBug } from '../../base/bugs.ts';
+import { everyTick } from '../../base/ticks.ts';
+import { queueMicrotask } from '../../base/timers.ts';
+import { type NativeHandle, native } from '../../native/addon.ts';
+import type { StoreEmitter } from './emitter.ts';
 
 const CHECK_EVERY_MS = 1_000;
 

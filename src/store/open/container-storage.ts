@@ -2,9 +2,9 @@
 import { realpathSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, sep } from 'node:path';
-import { attempt } from '../../base/bugs.js';
-import type { CheckedOptions } from '../../options/open.js';
-import { isOnOverlay } from '../../platform/system.js';
+import { attempt } from '../../base/bugs.ts';
+import type { CheckedOptions } from '../../options/open.ts';
+import { isOnOverlay } from '../../platform/system.ts';
 
 const warnedOf = new Set<string>();
 

@@ -1,5 +1,5 @@
-import { setImmediate } from '../../base/timers.js';
-import type { Store } from '../store.js';
+import { setImmediate } from '../../base/timers.ts';
+import type { Store } from '../store.ts';
 
 /** Some applications replace the global `Promise` with Bluebird, which cannot be subclassed. */
 const NativePromise = (async () => {})().constructor as PromiseConstructor;

@@ -1,27 +1,27 @@
 /** `open`: chooses the engine for the options, and starts the store. */
 
 import type { EventEmitter } from 'node:events';
-import { nextAttempt, type OpenAttempt } from '../../cluster/app/open-attempt.js';
-import { throwWithCaller } from '../../commands/call-error.js';
-import type { Engine } from '../../engine/engine.js';
-import { memoryEngine } from '../../engine/memory-engine.js';
-import { warnOfMissingValues } from '../../options/missing-values.js';
+import { nextAttempt, type OpenAttempt } from '../../cluster/app/open-attempt.ts';
+import { throwWithCaller } from '../../commands/call-error.ts';
+import type { Engine } from '../../engine/engine.ts';
+import { memoryEngine } from '../../engine/memory-engine.ts';
+import { warnOfMissingValues } from '../../options/missing-values.ts';
 import {
   type CheckedOptions,
   checkOpenOptions,
   type OpenOptions,
   withKeptName,
   withSecretKeys,
-} from '../../options/open.js';
-import { HUGE, OPTIONS } from '../../options/table.js';
-import type { StoreEvents } from '../../status/events.js';
-import { Health } from '../../status/health.js';
-import { StoreEmitter } from '../monitoring/emitter.js';
-import { Store } from '../store.js';
-import { warnOfContainerStorage } from './container-storage.js';
-import { OpenPromise } from './open-promise.js';
-import { warnOfPrivateStore } from './private-store.js';
-import { warnOfRelativePaths } from './relative-paths.js';
+} from '../../options/open.ts';
+import { HUGE, OPTIONS } from '../../options/table.ts';
+import type { StoreEvents } from '../../status/events.ts';
+import { Health } from '../../status/health.ts';
+import { StoreEmitter } from '../monitoring/emitter.ts';
+import { Store } from '../store.ts';
+import { warnOfContainerStorage } from './container-storage.ts';
+import { OpenPromise } from './open-promise.ts';
+import { warnOfPrivateStore } from './private-store.ts';
+import { warnOfRelativePaths } from './relative-paths.ts';
 
 /** Loads the code for clusters only where it is needed. */
 async function peerEngine(
@@ -30,16 +30,16 @@ async function peerEngine(
   attempt: OpenAttempt,
 ): Promise<Engine> {
   if (options.copies !== undefined) {
-    const { PartialModeEngine } = await import('../../cluster/partial/app/partial-engine.js');
+    const { PartialModeEngine } = await import('../../cluster/partial/app/partial-engine.ts');
     return new PartialModeEngine(options, events, attempt);
   }
-  const { PeerEngine } = await import('../../cluster/app/peer-engine.js');
+  const { PeerEngine } = await import('../../cluster/app/peer-engine.ts');
   return new PeerEngine(options, events, attempt);
 }
 
 /** Opens a store without a copy of the data, for the options `connect` and `redis`. */
 async function openRemote(options: OpenOptions): Promise<Store> {
-  const { checkConnectOptions, LightEngine } = await import('../../engine/light-client/engine.js');
+  const { checkConnectOptions, LightEngine } = await import('../../engine/light-client/engine.ts');
   const checked = checkConnectOptions(options);
   warnOfMissingValues({ tls: OPTIONS.tls, password: OPTIONS.password }, options);
   checked.signal?.throwIfAborted();
@@ -47,7 +47,7 @@ async function openRemote(options: OpenOptions): Promise<Store> {
   const engine =
     options.redis === undefined
       ? new LightEngine(checked, events)
-      : new (await import('../../engine/redis/engine.js')).RedisEngine(checked);
+      : new (await import('../../engine/redis/engine.ts')).RedisEngine(checked);
   const store = new Store(checked.name, engine, events, checked.timeoutMs, checked.health);
   try {
     await store.watchCertificates(checked.tls);
@@ -125,7 +125,7 @@ export async function openAsVisitor(options: OpenOptions): Promise<Store> {
 
 async function openChecked(checked: CheckedOptions, attempt: OpenAttempt, isShared: boolean): Promise<Store> {
   const acl =
-    checked.resp && (await (await import('../../resp-server/users/setup.js')).setupOf(checked.resp.access));
+    checked.resp && (await (await import('../../resp-server/users/setup.ts')).setupOf(checked.resp.access));
   checked.signal?.throwIfAborted();
   const events = new StoreEmitter(checked.self.name, checked);
   const engine = checked.replicated ? await peerEngine(checked, events, attempt) : memoryEngine(checked);

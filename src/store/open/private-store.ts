@@ -1,6 +1,6 @@
 /** Warns if each process of an application would silently get its own store. */
 import cluster from 'node:cluster';
-import type { CheckedOptions } from '../../options/open.js';
+import type { CheckedOptions } from '../../options/open.ts';
 
 let hasWarned = false;
 

@@ -3,8 +3,8 @@
  * directory to one that the next build deletes, and cron starts a script in the home directory. Both silently get an empty store.
  */
 import { isAbsolute } from 'node:path';
-import { hasIdentity } from '../../disk/identity.js';
-import type { CheckedOptions, OpenOptions } from '../../options/open.js';
+import { hasIdentity } from '../../disk/identity.ts';
+import type { CheckedOptions, OpenOptions } from '../../options/open.ts';
 
 const warnedOf = new Set<string>();
 

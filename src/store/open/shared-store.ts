@@ -1,16 +1,16 @@
 /** Stores that outlive the module that has opened them, for development servers that evaluate modules again. */
 import type { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { detached } from '../../base/async-context.js';
-import { isUrl } from '../../base/kinds.js';
-import { directory, object, text } from '../../base/option-checks.js';
-import { testGlobal } from '../../base/test-global.js';
-import { hasIdentity } from '../../disk/identity.js';
-import type { OpenOptions, StoreListeners } from '../../options/open.js';
-import { OPTIONS, OPTIONS_EXAMPLE } from '../../options/table.js';
-import type { Store } from '../store.js';
-import { openStore } from './open.js';
-import { OpenPromise } from './open-promise.js';
+import { detached } from '../../base/async-context.ts';
+import { isUrl } from '../../base/kinds.ts';
+import { directory, object, text } from '../../base/option-checks.ts';
+import { testGlobal } from '../../base/test-global.ts';
+import { hasIdentity } from '../../disk/identity.ts';
+import type { OpenOptions, StoreListeners } from '../../options/open.ts';
+import { OPTIONS, OPTIONS_EXAMPLE } from '../../options/table.ts';
+import type { Store } from '../store.ts';
+import { openStore } from './open.ts';
+import { OpenPromise } from './open-promise.ts';
 
 /** Each evaluation of a module creates these options anew, and the store works as well with those of the first. */
 const UNCOMPARED: readonly string[] = ['on', 'logger', 'signal'] satisfies (keyof OpenOptions)[];

@@ -1,11 +1,11 @@
 /** Replaces the data of a store by the RDB file of a full synchronization. */
 
-import { HoldfastError } from '../../base/errors.js';
-import { shardOfSlot } from '../../engine/router.js';
-import type { StreamPosition } from '../../engine/upstream-status.js';
-import { readAuxFields } from '../../rdb/aux-fields.js';
-import { LIBRARY_SLOT, type RequestStats, type RequestsOptions, records, requests } from '../../rdb/index.js';
-import { BATCH_BYTES, REQUEST_BYTES_MAX, type RoutedRequest, type ShardWriter } from './shards.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { shardOfSlot } from '../../engine/router.ts';
+import type { StreamPosition } from '../../engine/upstream-status.ts';
+import { readAuxFields } from '../../rdb/aux-fields.ts';
+import { LIBRARY_SLOT, type RequestStats, type RequestsOptions, records, requests } from '../../rdb/index.ts';
+import { BATCH_BYTES, REQUEST_BYTES_MAX, type RoutedRequest, type ShardWriter } from './shards.ts';
 
 /** Options of {@link loadCopy}. */
 export interface CopyOptions extends Required<Pick<RequestsOptions, 'onProgress' | 'signal'>> {

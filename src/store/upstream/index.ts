@@ -1,27 +1,27 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { EventEmitter } from 'node:events';
 import { tmpdir } from 'node:os';
-import { isBug } from '../../base/bugs.js';
-import { HoldfastError, internalError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { limits } from '../../base/limits.js';
-import { trueOrFalse, whole } from '../../base/option-checks.js';
-import { queueMicrotask, timeoutSignal } from '../../base/timers.js';
-import { checkNames, checkSignal } from '../../commands/options.js';
-import type { Cluster } from '../../engine/engine.js';
-import { storedStatus, type UpstreamStatus } from '../../engine/upstream-status.js';
-import { type ClientTlsOptions, checkClientTls } from '../../options/tls.js';
+import { isBug } from '../../base/bugs.ts';
+import { HoldfastError, internalError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { limits } from '../../base/limits.ts';
+import { trueOrFalse, whole } from '../../base/option-checks.ts';
+import { queueMicrotask, timeoutSignal } from '../../base/timers.ts';
+import { checkNames, checkSignal } from '../../commands/options.ts';
+import type { Cluster } from '../../engine/engine.ts';
+import { storedStatus, type UpstreamStatus } from '../../engine/upstream-status.ts';
+import { type ClientTlsOptions, checkClientTls } from '../../options/tls.ts';
 import {
   parseRedisAddress,
   type RedisAddress,
   redisAt,
   redisLabel,
-} from '../../resp/client/redis-address.js';
-import type { UpstreamServices } from '../../resp-server/client.js';
-import type { StoreEvents } from '../../status/events.js';
-import { type LinkStatus, UpstreamLink } from './link.js';
-import { SHARD_0_LAST } from './partial-shards.js';
-import { ALL_AT_ONCE, type ShardAccess } from './shards.js';
+} from '../../resp/client/redis-address.ts';
+import type { UpstreamServices } from '../../resp-server/client.ts';
+import type { StoreEvents } from '../../status/events.ts';
+import { type LinkStatus, UpstreamLink } from './link.ts';
+import { SHARD_0_LAST } from './partial-shards.ts';
+import { ALL_AT_ONCE, type ShardAccess } from './shards.ts';
 
 const FOLLOW_TYPES = {
   replace: 'boolean',

@@ -1,19 +1,19 @@
 import { rm } from 'node:fs/promises';
-import { backoffMs, type PauseRange } from '../../base/backoff.js';
-import { logBug } from '../../base/bugs.js';
-import { HoldfastError, ioError, protocolError } from '../../base/errors.js';
-import { messageOf } from '../../base/kinds.js';
-import { shortageOf } from '../../base/shortage.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../../base/timers.js';
-import type { StreamPosition, UpstreamStatus } from '../../engine/upstream-status.js';
-import { temporaryRdbPath } from '../../platform/temporary-files.js';
-import { type RedisAddress, redisLabel } from '../../resp/client/redis-address.js';
-import { RedisConnection } from '../../resp/client/redis-connection.js';
-import { introduce, receiveFile } from '../../resp/client/replica.js';
-import { isTemporaryForReplica } from '../../resp/client/temporary-errors.js';
-import { type CopyOptions, loadCopy } from './full-copy.js';
-import { BATCH_BYTES, type RoutedRequest, type ShardWriter } from './shards.js';
-import { StreamDecoder } from './stream.js';
+import { backoffMs, type PauseRange } from '../../base/backoff.ts';
+import { logBug } from '../../base/bugs.ts';
+import { HoldfastError, ioError, protocolError } from '../../base/errors.ts';
+import { messageOf } from '../../base/kinds.ts';
+import { shortageOf } from '../../base/shortage.ts';
+import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../../base/timers.ts';
+import type { StreamPosition, UpstreamStatus } from '../../engine/upstream-status.ts';
+import { temporaryRdbPath } from '../../platform/temporary-files.ts';
+import { type RedisAddress, redisLabel } from '../../resp/client/redis-address.ts';
+import { RedisConnection } from '../../resp/client/redis-connection.ts';
+import { introduce, receiveFile } from '../../resp/client/replica.ts';
+import { isTemporaryForReplica } from '../../resp/client/temporary-errors.ts';
+import { type CopyOptions, loadCopy } from './full-copy.ts';
+import { BATCH_BYTES, type RoutedRequest, type ShardWriter } from './shards.ts';
+import { StreamDecoder } from './stream.ts';
 
 const CONNECT_MS = 5_000;
 /** Time without data after which a connection is closed, as the default `repl-timeout` of Redis. */

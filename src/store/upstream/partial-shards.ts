@@ -1,8 +1,8 @@
 /** Following with partial replication. Every process hosts shard 0 and reports its position as the store's, so it advances last. */
 
-import { logBug } from '../../base/bugs.js';
-import { decodePosition } from '../../engine/upstream-status.js';
-import { type ALL_AT_ONCE, release, type ShardWork, ShardWriter } from './shards.js';
+import { logBug } from '../../base/bugs.ts';
+import { decodePosition } from '../../engine/upstream-status.ts';
+import { type ALL_AT_ONCE, release, type ShardWork, ShardWriter } from './shards.ts';
 
 class PartialModeWriter extends ShardWriter {
   readonly #all = [...this.access.keyspaces.keys()];

@@ -4,18 +4,18 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { HoldfastError, ioError } from '../../base/errors.js';
-import { codeOf, messageOf } from '../../base/kinds.js';
-import { nextTurn as immediate, sleep } from '../../base/timers.js';
-import { untilAborted } from '../../base/wait.js';
-import type { LocalData } from '../../engine/engine.js';
+import { HoldfastError, ioError } from '../../base/errors.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
+import { nextTurn as immediate, sleep } from '../../base/timers.ts';
+import { untilAborted } from '../../base/wait.ts';
+import type { LocalData } from '../../engine/engine.ts';
 import {
   decodePosition,
   earliestOf,
   type ShardPosition,
   type StreamPosition,
-} from '../../engine/upstream-status.js';
-import { type Argument, native } from '../../native/addon.js';
+} from '../../engine/upstream-status.ts';
+import { type Argument, native } from '../../native/addon.ts';
 
 /** Size of a batch for one shard. Reads of the shard wait while it runs. */
 export const BATCH_BYTES = 256 * 1024;

@@ -1,14 +1,14 @@
-import { HoldfastError, protocolError } from '../../base/errors.js';
-import { limits } from '../../base/limits.js';
-import { factOf } from '../../commands/facts.js';
-import { routeOf } from '../../engine/router.js';
-import type { StreamPosition } from '../../engine/upstream-status.js';
-import { excerpt, nameOf } from '../../resp/codec/arguments.js';
-import { ProtocolError } from '../../resp/codec/protocol-error.js';
-import { encodeCommand } from '../../resp/codec/request-encoder.js';
-import { RequestParser } from '../../resp/codec/request-parser.js';
-import { REQUEST_BYTES_MAX, type RoutedRequest } from './shards.js';
-import { type Argv, refusal, translate } from './translate.js';
+import { HoldfastError, protocolError } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
+import { factOf } from '../../commands/facts.ts';
+import { routeOf } from '../../engine/router.ts';
+import type { StreamPosition } from '../../engine/upstream-status.ts';
+import { excerpt, nameOf } from '../../resp/codec/arguments.ts';
+import { ProtocolError } from '../../resp/codec/protocol-error.ts';
+import { encodeCommand } from '../../resp/codec/request-encoder.ts';
+import { RequestParser } from '../../resp/codec/request-parser.ts';
+import { REQUEST_BYTES_MAX, type RoutedRequest } from './shards.ts';
+import { type Argv, refusal, translate } from './translate.ts';
 
 /** Estimated memory of a request in addition to its arguments. */
 const REQUEST_OVERHEAD_BYTES = 128;

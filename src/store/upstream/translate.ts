@@ -3,8 +3,8 @@
  * command only if its condition was met, so conditions can be dropped. The input is not trusted: each function makes
  * one pass over the arguments, and its output is linear in their size.
  */
-import { HoldfastError } from '../../base/errors.js';
-import { excerpt, nameOf } from '../../resp/codec/arguments.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { excerpt, nameOf } from '../../resp/codec/arguments.ts';
 
 /** A command of the stream: its name, and its arguments. */
 export type Argv = readonly Buffer[];

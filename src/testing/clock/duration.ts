@@ -1,5 +1,5 @@
 /** Durations such as `'7d'` or `'1h30m'`. */
-import { parseDuration } from '../../base/option-checks.js';
+import { parseDuration } from '../../base/option-checks.ts';
 
 const EXPECTED = "milliseconds or a string such as '90s', '1h30m' or '7d' (ms, s, m, h, d, w)";
 

@@ -1,8 +1,8 @@
 /** The keyspaces that follow the `Date` of one global object. Each of its clocks moves all of them, and waits for all. */
 
-import { clearInterval, setInterval } from '../../base/timers.js';
-import { type ClockFollower, type ClockSetting, POLL_MS } from '../../native/keyspace-clock.js';
-import { ShiftedDate, type TestGlobal } from './shifted-date.js';
+import { clearInterval, setInterval } from '../../base/timers.ts';
+import { type ClockFollower, type ClockSetting, POLL_MS } from '../../native/keyspace-clock.ts';
+import { ShiftedDate, type TestGlobal } from './shifted-date.ts';
 
 const instances = new WeakMap<TestGlobal, Followers>();
 

@@ -5,7 +5,7 @@
  * Removing the fakes would break the tests that rely on them. So only the calls of Redis clients reach the real
  * functions, and those of Node.js itself, on which sockets depend.
  */
-import { clearImmediate, isFake, nextTick, setImmediate } from '../../base/timers.js';
+import { clearImmediate, isFake, nextTick, setImmediate } from '../../base/timers.ts';
 
 type Callable = (...args: unknown[]) => unknown;
 type Real = (first: never, args: unknown[]) => unknown;

@@ -1,17 +1,17 @@
 /** The clock with which a test controls the time of its stores and of its own `Date`. */
 import { isDate } from 'node:util/types';
-import { testGlobal } from '../../base/test-global.js';
-import { nextTurn } from '../../base/timers.js';
+import { testGlobal } from '../../base/test-global.ts';
+import { nextTurn } from '../../base/timers.ts';
 import {
   type Clock,
   type ClockFollower,
   type ClockSetting,
   untilConnected,
-} from '../../native/keyspace-clock.js';
-import { durationMs } from './duration.js';
-import { nowOf, setterOf, timeOf } from './fakes.js';
-import { Followers } from './followers.js';
-import { ShiftedDate, type TestGlobal } from './shifted-date.js';
+} from '../../native/keyspace-clock.ts';
+import { durationMs } from './duration.ts';
+import { nowOf, setterOf, timeOf } from './fakes.ts';
+import { Followers } from './followers.ts';
+import { ShiftedDate, type TestGlobal } from './shifted-date.ts';
 
 /**
  * The clients of a store count as idle after this number of turns of the event loop without a command. A round trip in

@@ -1,6 +1,6 @@
 /** The `Date` that a `TestClock` installs if the test has no fake timers. */
-import type { ClockSetting } from '../../native/keyspace-clock.js';
-import { isBuiltIn, nowOf, setterOf, timeOf } from './fakes.js';
+import type { ClockSetting } from '../../native/keyspace-clock.ts';
+import { isBuiltIn, nowOf, setterOf, timeOf } from './fakes.ts';
 
 /** The global object of a test. In Jest, each test file has its own. */
 export interface TestGlobal {

@@ -5,7 +5,7 @@
  * without an `await`. Real clients would send these commands in the order in which their handshakes end.
  */
 import type { Redis } from 'ioredis';
-import { setImmediate } from '../../base/timers.js';
+import { setImmediate } from '../../base/timers.ts';
 
 /** The events of ioredis that end a handshake. */
 export const HANDSHAKE_ENDS: readonly (string | symbol)[] = ['ready', 'close', 'end'];

@@ -1,12 +1,12 @@
 /** The class that replaces ioredis-mock: a client of ioredis with a connection to a test store. */
 
 import type { ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
-import { HoldfastError } from '../../base/errors.js';
-import { testGlobal } from '../../base/test-global.js';
-import { keepImmediatesRunning } from '../clock/immediates.js';
-import { HANDSHAKE_ENDS } from './call-order.js';
-import { ioredis } from './installed.js';
-import { type MockData, MockServer } from './server.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { testGlobal } from '../../base/test-global.ts';
+import { keepImmediatesRunning } from '../clock/immediates.ts';
+import { HANDSHAKE_ENDS } from './call-order.ts';
+import { ioredis } from './installed.ts';
+import { type MockData, MockServer } from './server.ts';
 
 /** ioredis options, plus the ioredis-mock extensions. */
 export interface MockOptions extends RedisOptions {

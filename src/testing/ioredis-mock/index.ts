@@ -1,8 +1,8 @@
 /** The entry point `holdfast/testing/ioredis-mock` for `import`. `index.cjs` is the one for `require`. */
-import { createMock, type RedisMock } from './client.js';
+import { createMock, type RedisMock } from './client.ts';
 
-export type { MockOptions, RedisMock } from './client.js';
-export type { MockData } from './server.js';
+export type { MockOptions, RedisMock } from './client.ts';
+export type { MockData } from './server.ts';
 
 /**
  * A replacement for the ioredis or ioredis-mock class. Instances are real clients from your installed ioredis. Each

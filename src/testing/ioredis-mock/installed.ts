@@ -1,8 +1,8 @@
 /** The ioredis of the application. */
 
 import { createRequire } from 'node:module';
-import { HoldfastError } from '../../base/errors.js';
-import { checkPackageVersion } from '../../base/optional-packages.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { checkPackageVersion } from '../../base/optional-packages.ts';
 
 const FEATURE = 'holdfast/testing/ioredis-mock';
 

@@ -1,12 +1,12 @@
 /** The store for one host and port of the replacement for ioredis-mock. */
 import type { Duplex } from 'node:stream';
 import { isMap } from 'node:util/types';
-import { record } from '../../base/option-checks.js';
-import { native } from '../../native/addon.js';
-import { OPTIONS } from '../../options/table.js';
-import { runWrites, type TestData, type TestValue, type Write, writesOf } from '../server/data.js';
-import { TestRedis } from '../server/test-redis.js';
-import { CallOrder } from './call-order.js';
+import { record } from '../../base/option-checks.ts';
+import { native } from '../../native/addon.ts';
+import { OPTIONS } from '../../options/table.ts';
+import { runWrites, type TestData, type TestValue, type Write, writesOf } from '../server/data.ts';
+import { TestRedis } from '../server/test-redis.ts';
+import { CallOrder } from './call-order.ts';
 
 /** Keys with their values, as in the option `data` of `testRedis`. A sorted set can also have the form of ioredis-mock. */
 export type MockData = Readonly<

@@ -1,10 +1,10 @@
 /** The addresses that a test store takes over, and the one that it has for itself. */
 
-import { isMisuse, messageOf } from '../../base/kinds.js';
-import { whole } from '../../base/option-checks.js';
-import { testGlobal } from '../../base/test-global.js';
-import { type Address, isAnyAddress, isLoopback, parseAddress } from '../../net/address.js';
-import { isRedisAddress, parseRedisAddress } from '../../resp/client/redis-address.js';
+import { isMisuse, messageOf } from '../../base/kinds.ts';
+import { whole } from '../../base/option-checks.ts';
+import { testGlobal } from '../../base/test-global.ts';
+import { type Address, isAnyAddress, isLoopback, parseAddress } from '../../net/address.ts';
+import { isRedisAddress, parseRedisAddress } from '../../resp/client/redis-address.ts';
 
 /** A port, `host:port`, or a URL such as `redis://cache.internal:6380`. */
 export type TestAddress = number | string;

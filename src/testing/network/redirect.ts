@@ -8,11 +8,11 @@ import modules from 'node:module';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
-import { testGlobal } from '../../base/test-global.js';
-import { nextTick, setImmediate } from '../../base/timers.js';
-import { type Address, formatAddress } from '../../net/address.js';
-import { type AddressPattern, covers, isLocal, isOwnHost, matches, ownHostOf } from './addresses.js';
-import { redirectSocket, refused, silenceSocket } from './socket.js';
+import { testGlobal } from '../../base/test-global.ts';
+import { nextTick, setImmediate } from '../../base/timers.ts';
+import { type Address, formatAddress } from '../../net/address.ts';
+import { type AddressPattern, covers, isLocal, isOwnHost, matches, ownHostOf } from './addresses.ts';
+import { redirectSocket, refused, silenceSocket } from './socket.ts';
 
 /** A store as the redirect sees it. */
 export interface Route {

@@ -3,10 +3,10 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { isError } from '../../base/kinds.js';
-import { errnoOf } from '../../base/system-error.js';
-import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../base/timers.js';
-import { type Address, formatAddress } from '../../net/address.js';
+import { isError } from '../../base/kinds.ts';
+import { errnoOf } from '../../base/system-error.ts';
+import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../base/timers.ts';
+import { type Address, formatAddress } from '../../net/address.ts';
 
 type Done = (error?: Error | null) => void;
 

@@ -1,19 +1,19 @@
 /** Prepares the exports of the package for a test file of Jest. `src/entries/commonjs.cjs` calls it, outside of the sandbox. */
 
-import { testGlobal } from '../../base/test-global.js';
-import { OptimisticTransaction } from '../../commands/api/optimistic.js';
-import { Transaction } from '../../commands/api/transaction.js';
-import { ChangeFeed } from '../../commands/feeds/feed.js';
-import { JsonValues } from '../../commands/json/values.js';
-import { StoreReads } from '../../engine/engine.js';
-import { Members } from '../../engine/members.js';
-import { Health } from '../../status/health.js';
-import { Keyspace } from '../../store/keyspace.js';
-import { Store } from '../../store/store.js';
-import { Upstream } from '../../store/upstream/index.js';
-import { acceptMainInstances } from './classes.js';
-import { prepareIoredis } from './ioredis.js';
-import { adopting, adoptResultsOf } from './results.js';
+import { testGlobal } from '../../base/test-global.ts';
+import { OptimisticTransaction } from '../../commands/api/optimistic.ts';
+import { Transaction } from '../../commands/api/transaction.ts';
+import { ChangeFeed } from '../../commands/feeds/feed.ts';
+import { JsonValues } from '../../commands/json/values.ts';
+import { StoreReads } from '../../engine/engine.ts';
+import { Members } from '../../engine/members.ts';
+import { Health } from '../../status/health.ts';
+import { Keyspace } from '../../store/keyspace.ts';
+import { Store } from '../../store/store.ts';
+import { Upstream } from '../../store/upstream/index.ts';
+import { acceptMainInstances } from './classes.ts';
+import { prepareIoredis } from './ioredis.ts';
+import { adopting, adoptResultsOf } from './results.ts';
 
 /** The classes with methods that return containers. Their base classes are included. */
 const CLASSES = [

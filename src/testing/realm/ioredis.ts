@@ -4,7 +4,7 @@
  */
 import { createRequire } from 'node:module';
 import { isMap } from 'node:util/types';
-import { adopt } from './results.js';
+import { adopt } from './results.ts';
 
 type Ioredis = typeof import('ioredis');
 type Transformer = (args: unknown[]) => unknown[];

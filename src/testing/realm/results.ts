@@ -3,7 +3,7 @@
  * outside of it. Strict comparisons would otherwise fail with a message that shows two equal values.
  */
 import { isGeneratorObject, isPromise } from 'node:util/types';
-import { testGlobal } from '../../base/test-global.js';
+import { testGlobal } from '../../base/test-global.ts';
 
 type Callable = (...args: never[]) => unknown;
 

@@ -1,10 +1,10 @@
 /** Writes initial data to a keyspace, and copies its whole content. */
 import { isMap, isSet, isUint8Array } from 'node:util/types';
-import { record } from '../../base/option-checks.js';
-import { HANDLE } from '../../commands/api/fast-path.js';
-import { type Argument, native } from '../../native/addon.js';
-import { answered } from '../../native/answered.js';
-import type { Keyspace } from '../../store/keyspace.js';
+import { record } from '../../base/option-checks.ts';
+import { HANDLE } from '../../commands/api/fast-path.ts';
+import { type Argument, native } from '../../native/addon.ts';
+import { answered } from '../../native/answered.ts';
+import type { Keyspace } from '../../store/keyspace.ts';
 
 /**
  * The value of a key. An array is a list, a `Set` is a set, and an object is a hash. A `Map` from members to scores is a

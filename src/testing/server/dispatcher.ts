@@ -1,12 +1,12 @@
 /** Runs the requests of one client of a test store. It records them, and applies the faults that the test has prepared. */
-import { LongTimer } from '../../commands/blocking/long-timer.js';
-import { type Encoded, native } from '../../native/addon.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { Client, ServerContext } from '../../resp-server/client.js';
-import { type Dispatched, nameOf } from '../../resp-server/command.js';
-import { Dispatcher } from '../../resp-server/connection/dispatcher.js';
-import { descriptionOf, keysOf } from '../../resp-server/reference/requests.js';
-import type { Effect } from './faults.js';
+import { LongTimer } from '../../commands/blocking/long-timer.ts';
+import { type Encoded, native } from '../../native/addon.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Client, ServerContext } from '../../resp-server/client.ts';
+import { type Dispatched, nameOf } from '../../resp-server/command.ts';
+import { Dispatcher } from '../../resp-server/connection/dispatcher.ts';
+import { descriptionOf, keysOf } from '../../resp-server/reference/requests.ts';
+import type { Effect } from './faults.ts';
 
 const DEFAULT_USER = Buffer.from('default');
 const READ_ONLY = encode.error("READONLY You can't write against a read only replica.");

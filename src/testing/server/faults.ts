@@ -1,8 +1,8 @@
 /** The faults that a test has prepared for the next commands of Redis clients. */
 
-import { text, whole } from '../../base/option-checks.js';
-import { checkNames } from '../../commands/options.js';
-import { descriptionOf, keysOf } from '../../resp-server/reference/requests.js';
+import { text, whole } from '../../base/option-checks.ts';
+import { checkNames } from '../../commands/options.ts';
+import { descriptionOf, keysOf } from '../../resp-server/reference/requests.ts';
 
 /** Selects the commands that a fault applies to. */
 export interface FaultOptions {

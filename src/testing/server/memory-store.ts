@@ -1,14 +1,14 @@
 /** Creates a store in memory without waiting, for set-up files and constructors, which cannot use `await`. */
-import type { EncodedExecutor } from '../../commands/executor.js';
-import { memoryEngine } from '../../engine/memory-engine.js';
-import { EngineParts } from '../../engine/parts.js';
-import { native } from '../../native/addon.js';
-import { type CheckedOptions, checkOpenOptions, type OpenOptions } from '../../options/open.js';
-import { Health } from '../../status/health.js';
-import { Keyspace } from '../../store/keyspace.js';
-import { StoreEmitter } from '../../store/monitoring/emitter.js';
-import { Store } from '../../store/store.js';
-import { runWrites, type Write } from './data.js';
+import type { EncodedExecutor } from '../../commands/executor.ts';
+import { memoryEngine } from '../../engine/memory-engine.ts';
+import { EngineParts } from '../../engine/parts.ts';
+import { native } from '../../native/addon.ts';
+import { type CheckedOptions, checkOpenOptions, type OpenOptions } from '../../options/open.ts';
+import { Health } from '../../status/health.ts';
+import { Keyspace } from '../../store/keyspace.ts';
+import { StoreEmitter } from '../../store/monitoring/emitter.ts';
+import { Store } from '../../store/store.ts';
+import { runWrites, type Write } from './data.ts';
 
 /** A store without a log, with synchronous access to its keys. The caller closes `keys` and `store`. */
 export interface MemoryStore {

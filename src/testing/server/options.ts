@@ -1,14 +1,14 @@
 /** The options of `testRedis`. */
 
-import { text, trueOrFalse, whole } from '../../base/option-checks.js';
-import { checkNames } from '../../commands/options.js';
-import type { OpenOptions } from '../../options/open.js';
-import { namesFor } from '../../options/rows.js';
-import { OPTIONS, RESP_OPTIONS } from '../../options/table.js';
-import { setupWith } from '../../resp-server/users/setup.js';
-import type { KeyspaceOptions } from '../../store/keyspace.js';
-import { patternOf, type TestAddress } from '../network/addresses.js';
-import { type TestData, writesOf } from './data.js';
+import { text, trueOrFalse, whole } from '../../base/option-checks.ts';
+import { checkNames } from '../../commands/options.ts';
+import type { OpenOptions } from '../../options/open.ts';
+import { namesFor } from '../../options/rows.ts';
+import { OPTIONS, RESP_OPTIONS } from '../../options/table.ts';
+import { setupWith } from '../../resp-server/users/setup.ts';
+import type { KeyspaceOptions } from '../../store/keyspace.ts';
+import { patternOf, type TestAddress } from '../network/addresses.ts';
+import { type TestData, writesOf } from './data.ts';
 
 /** Options for {@link testRedis}. `Keyspace` options, such as `maxMemory`, apply too. Unknown options throw. */
 export interface TestRedisOptions

@@ -1,10 +1,10 @@
 /** Shows one store as a master and a replica, so that Sentinel clients can follow a failover. Both have the same keys. */
 
-import { formatAddress } from '../../net/address.js';
-import type { ServerContext } from '../../resp-server/client.js';
-import { TopologyWatcher } from '../../resp-server/topology/watcher.js';
-import type { StoreStatus } from '../../status/status.js';
-import { OWN_PORT } from '../network/addresses.js';
+import { formatAddress } from '../../net/address.ts';
+import type { ServerContext } from '../../resp-server/client.ts';
+import { TopologyWatcher } from '../../resp-server/topology/watcher.ts';
+import type { StoreStatus } from '../../status/status.ts';
+import { OWN_PORT } from '../network/addresses.ts';
 
 const FIRST_PORT = OWN_PORT + 1;
 const SECOND_PORT = OWN_PORT + 2;

@@ -2,25 +2,25 @@
 
 import type { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
-import { HoldfastError } from '../../base/errors.js';
-import { trueOrFalse } from '../../base/option-checks.js';
-import { testGlobal } from '../../base/test-global.js';
-import { native } from '../../native/addon.js';
-import { formatAddress } from '../../net/address.js';
-import * as encode from '../../resp/codec/encode.js';
-import type { Keyspace } from '../../store/keyspace.js';
-import type { Store } from '../../store/store.js';
-import { durationMs } from '../clock/duration.js';
-import { keepImmediatesRunning } from '../clock/immediates.js';
-import { TestClock } from '../clock/index.js';
-import { type AddressPattern, OWN_PORT } from '../network/addresses.js';
-import { closeRealConnections, network, newDriver, type Route, removeRoute } from '../network/redirect.js';
-import { adopt } from '../realm/results.js';
-import { contentOf, replaceContent, type Write } from './data.js';
-import { commandNameOf, type FaultOptions } from './faults.js';
-import { createMemoryStore } from './memory-store.js';
-import { type CheckedTestOptions, checkTestOptions, type TestRedisOptions } from './options.js';
-import { type Configuration, TestServer } from './server.js';
+import { HoldfastError } from '../../base/errors.ts';
+import { trueOrFalse } from '../../base/option-checks.ts';
+import { testGlobal } from '../../base/test-global.ts';
+import { native } from '../../native/addon.ts';
+import { formatAddress } from '../../net/address.ts';
+import * as encode from '../../resp/codec/encode.ts';
+import type { Keyspace } from '../../store/keyspace.ts';
+import type { Store } from '../../store/store.ts';
+import { durationMs } from '../clock/duration.ts';
+import { keepImmediatesRunning } from '../clock/immediates.ts';
+import { TestClock } from '../clock/index.ts';
+import { type AddressPattern, OWN_PORT } from '../network/addresses.ts';
+import { closeRealConnections, network, newDriver, type Route, removeRoute } from '../network/redirect.ts';
+import { adopt } from '../realm/results.ts';
+import { contentOf, replaceContent, type Write } from './data.ts';
+import { commandNameOf, type FaultOptions } from './faults.ts';
+import { createMemoryStore } from './memory-store.ts';
+import { type CheckedTestOptions, checkTestOptions, type TestRedisOptions } from './options.ts';
+import { type Configuration, TestServer } from './server.ts';
 
 const CLOSED =
   'this test store is closed; close the client first, or call reset() instead of close() between tests';

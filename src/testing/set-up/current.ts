@@ -1,19 +1,19 @@
 /** The store of a test file, for port 6379 and the addresses in the environment. */
 
-import { isMisuse, messageOf } from '../../base/kinds.js';
-import { testGlobal } from '../../base/test-global.js';
-import { formatAddress } from '../../net/address.js';
-import { REDIS_PORT } from '../../resp/client/redis-address.js';
-import { keepImmediatesRunning } from '../clock/immediates.js';
+import { isMisuse, messageOf } from '../../base/kinds.ts';
+import { testGlobal } from '../../base/test-global.ts';
+import { formatAddress } from '../../net/address.ts';
+import { REDIS_PORT } from '../../resp/client/redis-address.ts';
+import { keepImmediatesRunning } from '../clock/immediates.ts';
 import {
   type AddressPattern,
   patternOf,
   patternsInVariable,
   type TestAddress,
-} from '../network/addresses.js';
-import { freeAddresses, routeTo } from '../network/redirect.js';
-import { acceptMainInstances } from '../realm/classes.js';
-import { type StoreRoute, type StoreState, storeRoutes, TestRedis } from '../server/test-redis.js';
+} from '../network/addresses.ts';
+import { freeAddresses, routeTo } from '../network/redirect.ts';
+import { acceptMainInstances } from '../realm/classes.ts';
+import { type StoreRoute, type StoreState, storeRoutes, TestRedis } from '../server/test-redis.ts';
 
 /** The line that installs the redirect, for each test runner. */
 export const SET_UP_LINES = {

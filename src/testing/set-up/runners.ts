@@ -2,12 +2,12 @@
 import { AsyncResource } from 'node:async_hooks';
 import { realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { testGlobal } from '../../base/test-global.js';
-import { clearInterval, clearTimeout, nextTick, setInterval, setTimeout } from '../../base/timers.js';
-import { wakeUpSocket } from '../../native/wake-up-socket.js';
-import { network } from '../network/redirect.js';
-import { storeRoutes } from '../server/test-redis.js';
-import { beginTestFile, endTestFile, presentStates, type States, wrongRunner } from './current.js';
+import { testGlobal } from '../../base/test-global.ts';
+import { clearInterval, clearTimeout, nextTick, setInterval, setTimeout } from '../../base/timers.ts';
+import { wakeUpSocket } from '../../native/wake-up-socket.ts';
+import { network } from '../network/redirect.ts';
+import { storeRoutes } from '../server/test-redis.ts';
+import { beginTestFile, endTestFile, presentStates, type States, wrongRunner } from './current.ts';
 
 /** Jest ends a worker by force if it does not exit within 500 ms. */
 const TEARDOWN_POLL_MS = 50;

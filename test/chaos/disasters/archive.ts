@@ -8,9 +8,9 @@ import { promisify } from 'node:util';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import type { ObjectStorage } from '../../../dist/cluster/archive/storage/storage.js';
 import type { StorageOptions } from '../../../dist/options/backup.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import type { S3Server } from '../../support/s3.js';
-import { TcpProxy } from '../../support/tcp-proxy.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import type { S3Server } from '../../support/s3.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
 
 const COMMAND_LINE = fileURLToPath(new URL('../../../dist/cli/main.js', import.meta.url));
 

@@ -4,13 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpenOptions, StoreStatus } from 'holdfast';
 import { shardOfSlot } from '../../../dist/engine/router.js';
 import { native } from '../../../dist/native/addon.js';
-import { freePeers } from '../../support/cluster.js';
-import { nowMs } from '../history.js';
-import type { Application, Platform } from '../platform.js';
-import { DEFECT } from '../run.js';
-import type { Access } from './archive.js';
-import { HostWatch } from './host-watch.js';
-import { Ledger } from './ledger.js';
+import { freePeers } from '../../support/cluster.ts';
+import { nowMs } from '../history.ts';
+import type { Application, Platform } from '../platform.ts';
+import { DEFECT } from '../run.ts';
+import type { Access } from './archive.ts';
+import { HostWatch } from './host-watch.ts';
+import { Ledger } from './ledger.ts';
 
 /** Longer than a failover, as the default is. A restore waits for six intervals of silence, so a longer one costs time. */
 export const INTERVAL_MS = 500;

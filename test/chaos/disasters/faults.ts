@@ -1,6 +1,6 @@
 /** What happens to a cluster before its disaster. The kill of all processes can interrupt each of these faults. */
-import type { SeededRandom } from '../../support/random.js';
-import { type DoomedCluster, INTERVAL_MS, type Kind } from './cluster.js';
+import type { SeededRandom } from '../../support/random.ts';
+import { type DoomedCluster, INTERVAL_MS, type Kind } from './cluster.ts';
 
 type Fault = (cluster: DoomedCluster, random: SeededRandom) => Promise<void>;
 

@@ -1,6 +1,6 @@
 /** Measures how long processes wait for a processor (Linux), to tell a late upload from an overloaded host. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { nowMs } from '../history.js';
+import { nowMs } from '../history.ts';
 
 /** For each thread of a process, the milliseconds for which it has been ready to run without running. */
 type Waits = ReadonlyMap<string, number>;

@@ -1,12 +1,12 @@
 /** `npm run torture -- --disasters`: all processes and directories are lost, and the same program comes back from the archive. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { formatNumber } from '../../../bench/report/format.js';
-import { SeededRandom } from '../../support/random.js';
-import { hasS3, S3_ENV, S3_MISSING, S3Server } from '../../support/s3.js';
-import { INTERVAL_MS, type Kind } from './cluster.js';
-import { pickFaults } from './faults.js';
-import { type Disaster, runSeries, type SeriesResult } from './series.js';
+import { formatNumber } from '../../../bench/report/format.ts';
+import { SeededRandom } from '../../support/random.ts';
+import { hasS3, S3_ENV, S3_MISSING, S3Server } from '../../support/s3.ts';
+import { INTERVAL_MS, type Kind } from './cluster.ts';
+import { pickFaults } from './faults.ts';
+import { type Disaster, runSeries, type SeriesResult } from './series.ts';
 
 /** After this number of rounds, the next kind begins with an empty archive. A hundred rounds have each kind twice. */
 const ROUNDS_PER_SERIES = 9;

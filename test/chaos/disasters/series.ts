@@ -1,12 +1,12 @@
 /** A series of disasters in one archive. The cluster that a round restores is the victim of the next round. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SeededRandom } from '../../support/random.js';
-import type { S3Server } from '../../support/s3.js';
-import { nowMs } from '../history.js';
-import { Platform } from '../platform.js';
-import { SeriesArchive } from './archive.js';
-import { DoomedCluster, INTERVAL_MS, type Kind, type Site } from './cluster.js';
-import { FAULTS, type FaultName } from './faults.js';
+import { SeededRandom } from '../../support/random.ts';
+import type { S3Server } from '../../support/s3.ts';
+import { nowMs } from '../history.ts';
+import { Platform } from '../platform.ts';
+import { SeriesArchive } from './archive.ts';
+import { DoomedCluster, INTERVAL_MS, type Kind, type Site } from './cluster.ts';
+import { FAULTS, type FaultName } from './faults.ts';
 
 /** An upload that is cut after one interval has another one to arrive. A host that takes half of that is too busy. */
 const WAITED_MS_MAX = INTERVAL_MS / 2;

@@ -1,13 +1,13 @@
 /** Processes that find each other by DNS, with or without names, each on a machine that no recent process has used. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpenOptions, StoreStatus } from 'holdfast';
-import type { SeededRandom } from '../../support/random.js';
-import { nowMs } from '../history.js';
-import type { Machines } from '../machines.js';
-import type { Application, Platform } from '../platform.js';
-import { SECRET } from '../system.js';
-import { DNS_NAME, type HostRecord, type LateNameServer } from './late-dns.js';
-import type { MajorityLoss } from './losses.js';
+import type { SeededRandom } from '../../support/random.ts';
+import { nowMs } from '../history.ts';
+import type { Machines } from '../machines.ts';
+import type { Application, Platform } from '../platform.ts';
+import { SECRET } from '../system.ts';
+import { DNS_NAME, type HostRecord, type LateNameServer } from './late-dns.ts';
+import type { MajorityLoss } from './losses.ts';
 
 /** The default of the option `voters`. */
 export const VOTERS = 3;

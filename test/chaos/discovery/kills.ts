@@ -1,8 +1,8 @@
 /** Kills of voters at random moments: alone, during a rollout, or during another fault. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { nowMs } from '../history.js';
-import { type DiscoveredCluster, type Instance, POOL, VOTERS } from './cluster.js';
-import { type Change, ROLLOUTS } from './rollouts.js';
+import { nowMs } from '../history.ts';
+import { type DiscoveredCluster, type Instance, POOL, VOTERS } from './cluster.ts';
+import { type Change, ROLLOUTS } from './rollouts.ts';
 
 /** The machines of the name servers. */
 export const NAME_SERVERS = ['dns1', 'dns2'];

@@ -9,10 +9,10 @@ import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { temporaryDirectory } from '../../support/cluster.js';
-import type { SeededRandom } from '../../support/random.js';
-import { nowMs } from '../history.js';
-import type { Machines } from '../machines.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import type { SeededRandom } from '../../support/random.ts';
+import { nowMs } from '../history.ts';
+import type { Machines } from '../machines.ts';
 
 /** The name that has an A record for each running process. */
 export const DNS_NAME = 'orders.test';

@@ -1,5 +1,5 @@
 /** The writes that a cluster without `dir` may lose when a majority of its voters dies at once. */
-import { AT_OPEN, type Call, type History, isOk } from '../history.js';
+import { AT_OPEN, type Call, type History, isOk } from '../history.ts';
 
 /** The death of several voters. The sets contain the `peer` of calls. */
 export interface MajorityLoss {

@@ -1,11 +1,11 @@
 /** `npm run torture -- --discovery`: rollouts, scaling and kills of peers that are found by DNS. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { formatNumber } from '../../../bench/report/format.js';
-import type { DiscoveredCluster } from './cluster.js';
-import { killAndRecover, killVoters } from './kills.js';
-import { ROLLOUTS, restartInTurn, scale } from './rollouts.js';
-import { type DiscoveryResult, type DiscoveryRound, runDiscoveryRound } from './round.js';
+import { formatNumber } from '../../../bench/report/format.ts';
+import type { DiscoveredCluster } from './cluster.ts';
+import { killAndRecover, killVoters } from './kills.ts';
+import { ROLLOUTS, restartInTurn, scale } from './rollouts.ts';
+import { type DiscoveryResult, type DiscoveryRound, runDiscoveryRound } from './round.ts';
 
 /** A round mostly waits for DNS, so several run at once, each in its own network. */
 const ROUNDS_AT_ONCE = 3;

@@ -1,6 +1,6 @@
 /** The orderly changes that a platform makes. None of them may fail a call or lose a write. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DiscoveredCluster, Instance } from './cluster.js';
+import type { DiscoveredCluster, Instance } from './cluster.ts';
 
 /** The most processes that an autoscaler starts. */
 const SCALED_SIZE = 10;

@@ -1,14 +1,14 @@
 /** One cluster of peers that are found by DNS, from its first start to the verdict. */
 import { once } from 'node:events';
-import { DISCOVERY_DEFAULTS } from '../../../src/options/member-rows.js';
-import { SeededRandom } from '../../support/random.js';
-import { Machines } from '../machines.js';
-import { Platform, type PlatformResult } from '../platform.js';
-import { DEFECT } from '../run.js';
-import { DiscoveredCluster, type Instance, POOL } from './cluster.js';
-import { NAME_SERVERS } from './kills.js';
-import { LateNameServer } from './late-dns.js';
-import { forgetPermittedLosses } from './losses.js';
+import { DISCOVERY_DEFAULTS } from '../../../src/options/member-rows.ts';
+import { SeededRandom } from '../../support/random.ts';
+import { Machines } from '../machines.ts';
+import { Platform, type PlatformResult } from '../platform.ts';
+import { DEFECT } from '../run.ts';
+import { DiscoveredCluster, type Instance, POOL } from './cluster.ts';
+import { NAME_SERVERS } from './kills.ts';
+import { LateNameServer } from './late-dns.ts';
+import { forgetPermittedLosses } from './losses.ts';
 
 /** The short lag leaves a second for a busy host, on which the test passes on its lists later than planned. */
 const SHORT = { listLagMs: 3_000, delayMs: 400, ttlMs: 200, cacheMs: 1_000 } as const;

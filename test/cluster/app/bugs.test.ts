@@ -6,7 +6,7 @@ import { Closing } from '../../../dist/cluster/app/closing.js';
 import { Mailbox } from '../../../dist/cluster/app/mailbox.js';
 import { WorkerLink } from '../../../dist/cluster/app/worker-link.js';
 import { DirectoryAccess } from '../../../dist/cluster/sharing/directory-access.js';
-import { emptyDirectory } from '../../disk/directories.js';
+import { emptyDirectory } from '../../disk/directories.ts';
 
 const SOON = { timeout: 10_000 };
 

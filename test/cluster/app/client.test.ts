@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { HoldfastError } from '../../../src/base/errors.js';
-import { limits } from '../../../src/base/limits.js';
-import { type Channel, decodeText, ShardClient } from '../../../src/cluster/app/client.js';
-import { RequestWriter } from '../../../src/cluster/entry-payload.js';
-import { CallerId, type ToShard } from '../../../src/cluster/protocol.js';
-import { Attempt } from '../../../src/commands/executor.js';
-import { encodeOutcome } from '../../support/payloads.js';
+import { HoldfastError } from '../../../src/base/errors.ts';
+import { limits } from '../../../src/base/limits.ts';
+import { type Channel, decodeText, ShardClient } from '../../../src/cluster/app/client.ts';
+import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
+import { CallerId, type ToShard } from '../../../src/cluster/protocol.ts';
+import { Attempt } from '../../../src/commands/executor.ts';
+import { encodeOutcome } from '../../support/payloads.ts';
 
 /** `posted` has the messages and the request chunks of the client, in their order. */
 const open = (overrides: Partial<Channel> = {}) => {

@@ -4,11 +4,11 @@ import { createRedis } from 'holdfast/ioredis';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ShardClient } from '../../../dist/cluster/app/client.js';
 import { ReplicatedExecutor } from '../../../dist/cluster/app/executor.js';
-import { emptyDirectory } from '../../disk/directories.js';
-import { ask, infoOf } from '../../resp-server/ask.js';
-import { RawClient } from '../../resp-server/raw-client.js';
-import { TestCluster } from '../../support/cluster.js';
-import { Workers } from '../sharing/workers.js';
+import { emptyDirectory } from '../../disk/directories.ts';
+import { ask, infoOf } from '../../resp-server/ask.ts';
+import { RawClient } from '../../resp-server/raw-client.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { Workers } from '../sharing/workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 const SOON = { timeout: 10_000, interval: 5 };

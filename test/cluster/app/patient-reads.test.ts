@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { HoldfastError } from '../../../src/base/errors.js';
-import { type Deferred, deferred } from '../../../src/base/wait.js';
-import { PatientReads } from '../../../src/cluster/app/patient-reads.js';
-import { Attempt } from '../../../src/commands/executor.js';
+import { HoldfastError } from '../../../src/base/errors.ts';
+import { type Deferred, deferred } from '../../../src/base/wait.ts';
+import { PatientReads } from '../../../src/cluster/app/patient-reads.ts';
+import { Attempt } from '../../../src/commands/executor.ts';
 
 test('a later read never overtakes one that is retried', async () => {
   const reads = new PatientReads(() => false);

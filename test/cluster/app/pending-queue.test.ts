@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { PendingQueue } from '../../../src/cluster/app/pending-queue.js';
+import { PendingQueue } from '../../../src/cluster/app/pending-queue.ts';
 
 test('old items do not keep the slots of the items that have come and gone since', () => {
   const queue = new PendingQueue<string>();

@@ -1,12 +1,12 @@
 /** When a process reports that the cluster, or one shard, has lost its quorum. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { QuorumWatch } from '../../../src/cluster/app/quorum-watch.js';
-import { ShardQuorumWatch } from '../../../src/cluster/partial/app/shard-quorum-watch.js';
-import { TIMERS } from '../../../src/raft/limits.js';
+import { QuorumWatch } from '../../../src/cluster/app/quorum-watch.ts';
+import { ShardQuorumWatch } from '../../../src/cluster/partial/app/shard-quorum-watch.ts';
+import { TIMERS } from '../../../src/raft/limits.ts';
 
 // `QuorumWatch` gets the global timers, which the tests replace.
-vi.mock('../../../src/base/timers.js', () => ({
+vi.mock('../../../src/base/timers.ts', () => ({
   setTimeout: (work: () => void, ms: number) => setTimeout(work, ms),
   clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
   setImmediate,

@@ -1,9 +1,9 @@
 /** Denied requests and expiry rules do not ruin a backup (rules B10 and B11). */
 import { describe, expect, it, vi } from 'vitest';
-import { names } from '../../../src/cluster/archive/layout.js';
-import { archiveError } from '../../../src/cluster/archive/objects.js';
-import { Timelines } from '../../../src/cluster/archive/timelines.js';
-import { DAY_MS, HOUR_MS, MemoryArchive, OPTIONS } from './in-memory.js';
+import { names } from '../../../src/cluster/archive/layout.ts';
+import { archiveError } from '../../../src/cluster/archive/objects.ts';
+import { Timelines } from '../../../src/cluster/archive/timelines.ts';
+import { DAY_MS, HOUR_MS, MemoryArchive, OPTIONS } from './in-memory.ts';
 
 const DENIAL = archiveError('access is denied');
 

@@ -5,7 +5,7 @@ import { type Manifest, NO_ENTRY, names, type Timeline } from '../../../dist/clu
 import type { Objects } from '../../../dist/cluster/archive/objects.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import type { EntryId } from '../../../dist/raft/types.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 /** The time from which tests count. */
 export const START_MS = Date.parse('2025-03-01T09:00:00Z');

@@ -1,17 +1,17 @@
 /** An in-memory archive with a manual clock, for rules that span days or hundreds of restarts. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { HoldfastError } from '../../../src/base/errors.js';
-import { Archive, type Target } from '../../../src/cluster/archive/archive.js';
-import { NO_ENTRY, OBJECT_BYTES, startOf, type Timeline } from '../../../src/cluster/archive/layout.js';
-import type { Objects } from '../../../src/cluster/archive/objects.js';
-import { newestState } from '../../../src/cluster/archive/restore-plan.js';
-import type { ObjectStorage, StoredObject } from '../../../src/cluster/archive/storage/storage.js';
-import type { UploadedShard } from '../../../src/cluster/backup/uploader.js';
-import { Uploads } from '../../../src/cluster/backup/uploads.js';
-import { type Clock, processClock } from '../../../src/cluster/clock.js';
-import { bootstrapOf } from '../../../src/cluster/members/bootstrap.js';
-import { TIMERS } from '../../../src/raft/limits.js';
-import type { EntryId } from '../../../src/raft/types.js';
+import { HoldfastError } from '../../../src/base/errors.ts';
+import { Archive, type Target } from '../../../src/cluster/archive/archive.ts';
+import { NO_ENTRY, OBJECT_BYTES, startOf, type Timeline } from '../../../src/cluster/archive/layout.ts';
+import type { Objects } from '../../../src/cluster/archive/objects.ts';
+import { newestState } from '../../../src/cluster/archive/restore-plan.ts';
+import type { ObjectStorage, StoredObject } from '../../../src/cluster/archive/storage/storage.ts';
+import type { UploadedShard } from '../../../src/cluster/backup/uploader.ts';
+import { Uploads } from '../../../src/cluster/backup/uploads.ts';
+import { type Clock, processClock } from '../../../src/cluster/clock.ts';
+import { bootstrapOf } from '../../../src/cluster/members/bootstrap.ts';
+import { TIMERS } from '../../../src/raft/limits.ts';
+import type { EntryId } from '../../../src/raft/types.ts';
 
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;

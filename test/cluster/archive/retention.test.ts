@@ -1,15 +1,15 @@
 /** What retention deletes and keeps (rule B9), and what a long history costs. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { ABANDONED_MS } from '../../../src/cluster/archive/abandoned-parts.js';
-import { Archive } from '../../../src/cluster/archive/archive.js';
-import { ShardHistory } from '../../../src/cluster/archive/history.js';
-import { names, OBJECT_BYTES } from '../../../src/cluster/archive/layout.js';
-import { Timelines } from '../../../src/cluster/archive/timelines.js';
-import { Backups, type BackupsDeps } from '../../../src/cluster/backup/backups.js';
-import type { BackupReport } from '../../../src/cluster/protocol.js';
-import { repetitions } from '../../support/effort.js';
-import { DAY_MS, HOUR_MS, MemoryArchive, OPTIONS } from './in-memory.js';
+import { ABANDONED_MS } from '../../../src/cluster/archive/abandoned-parts.ts';
+import { Archive } from '../../../src/cluster/archive/archive.ts';
+import { ShardHistory } from '../../../src/cluster/archive/history.ts';
+import { names, OBJECT_BYTES } from '../../../src/cluster/archive/layout.ts';
+import { Timelines } from '../../../src/cluster/archive/timelines.ts';
+import { Backups, type BackupsDeps } from '../../../src/cluster/backup/backups.ts';
+import type { BackupReport } from '../../../src/cluster/protocol.ts';
+import { repetitions } from '../../support/effort.ts';
+import { DAY_MS, HOUR_MS, MemoryArchive, OPTIONS } from './in-memory.ts';
 
 const OWN_DATA = { index: 100, term: 5 };
 

@@ -10,11 +10,11 @@ import { inspect, promisify } from 'node:util';
 import { type BackupOptions, type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
-import { openProxy } from '../../net/proxies.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG, repetitions } from '../../support/effort.js';
-import { hasS3, S3_ENV, S3Server } from '../../support/s3.js';
-import { archived, INTERVAL_MS, PATIENT } from './support.js';
+import { openProxy } from '../../net/proxies.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG, repetitions } from '../../support/effort.ts';
+import { hasS3, S3_ENV, S3Server } from '../../support/s3.ts';
+import { archived, INTERVAL_MS, PATIENT } from './support.ts';
 
 const ROOT = resolve(import.meta.dirname, '../../..');
 const WRONG = 'wrong-and-confidential';

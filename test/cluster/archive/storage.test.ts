@@ -18,12 +18,12 @@ import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import type { ObjectStorage } from '../../../dist/cluster/archive/storage/storage.js';
 import { parseLocation } from '../../../dist/options/archive-location.js';
 import type { StorageOptions } from '../../../dist/options/backup.js';
-import { has } from '../../support/capabilities.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG, repetitions } from '../../support/effort.js';
-import { freePort } from '../../support/ports.js';
-import { hasS3, S3_ENV, S3_READER_ENV, S3Server } from '../../support/s3.js';
-import { SmallDisk } from '../../support/small-disk.js';
+import { has } from '../../support/capabilities.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG, repetitions } from '../../support/effort.ts';
+import { freePort } from '../../support/ports.ts';
+import { hasS3, S3_ENV, S3_READER_ENV, S3Server } from '../../support/s3.ts';
+import { SmallDisk } from '../../support/small-disk.ts';
 
 const ROOT = resolve(import.meta.dirname, '../../..');
 /** For requests that are meant to get no reply. */

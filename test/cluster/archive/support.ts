@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 import { logSizeOf } from '../../../dist/cluster/archive/layout.js';
 import { CHECKSUM_BYTES } from '../../../dist/cluster/archive/objects.js';
 import { native } from '../../../dist/native/addon.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 export const INTERVAL_MS = 100;
 /** For `expect.poll`. Nothing here takes that long, unless the machine is busy. */

@@ -22,9 +22,9 @@ import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import { bytesOf, entriesOf } from '../../../dist/cluster/backup/replay.js';
 import { batchesOf } from '../../../dist/cluster/backup/tools/archived-shard.js';
 import { native } from '../../../dist/native/addon.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
-import { forge, manifestAt, TIMELINE } from './forged.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
+import { forge, manifestAt, TIMELINE } from './forged.ts';
 
 const PLACE = { timeline: 1, shard: 0 };
 const END = { term: 1, index: 5 };

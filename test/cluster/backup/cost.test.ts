@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { isLogLong } from '../../../dist/cluster/backup/snapshot-due.js';
-import { ROOT } from '../../support/markdown.js';
-import { TestArchive } from '../archive/support.js';
+import { ROOT } from '../../support/markdown.ts';
+import { TestArchive } from '../archive/support.ts';
 
 const WRITES = 2_000;
 const WEEK_SECONDS = 7 * 86_400;

@@ -1,6 +1,6 @@
 /** A timeline started by `recover` or `take-over` counts only once every shard has a snapshot (rule B6). */
 import { describe, expect, it } from 'vitest';
-import { DAY_MS, MemoryArchive, OPTIONS } from '../archive/in-memory.js';
+import { DAY_MS, MemoryArchive, OPTIONS } from '../archive/in-memory.ts';
 
 /** Two generations after the terms of timeline 1. */
 const OWN_DATA = { index: 100, term: 2_000_000_005 };

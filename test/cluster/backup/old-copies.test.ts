@@ -3,8 +3,8 @@ import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { type OpenOptions, open } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { openAsVisitor } from '../../../dist/store/open/open.js';
-import { run } from '../../cli/run-cli.js';
-import { SOON, Workers } from '../sharing/workers.js';
+import { run } from '../../cli/run-cli.ts';
+import { SOON, Workers } from '../sharing/workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

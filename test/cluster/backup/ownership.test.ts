@@ -8,9 +8,9 @@ import { Archive } from '../../../dist/cluster/archive/archive.js';
 import { grantIdOf } from '../../../dist/cluster/archive/one-writer.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import { Timelines } from '../../../dist/cluster/archive/timelines.js';
-import { run } from '../../cli/run-cli.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { archived, PATIENT, TestArchive } from '../archive/support.js';
+import { run } from '../../cli/run-cli.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { archived, PATIENT, TestArchive } from '../archive/support.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

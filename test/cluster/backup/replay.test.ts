@@ -1,12 +1,12 @@
 /** What a restore holds in memory besides the keys. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { Step } from '../../../src/cluster/archive/history.js';
-import { OBJECT_BYTES } from '../../../src/cluster/archive/layout.js';
-import { Replay } from '../../../src/cluster/backup/replay.js';
-import { processClock } from '../../../src/cluster/clock.js';
-import { systemIo } from '../../../src/cluster/shard/platform.js';
-import { StateMachine } from '../../../src/cluster/shard/state-machine.js';
-import { native } from '../../../src/native/addon.js';
+import type { Step } from '../../../src/cluster/archive/history.ts';
+import { OBJECT_BYTES } from '../../../src/cluster/archive/layout.ts';
+import { Replay } from '../../../src/cluster/backup/replay.ts';
+import { processClock } from '../../../src/cluster/clock.ts';
+import { systemIo } from '../../../src/cluster/shard/platform.ts';
+import { StateMachine } from '../../../src/cluster/shard/state-machine.ts';
+import { native } from '../../../src/native/addon.ts';
 
 /** The content of a log object with one empty entry of term 1. */
 const CONTENT = Buffer.alloc(12).fill(1, 0, 1);

@@ -4,11 +4,11 @@ import { dirname, join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { logSizeOf } from '../../../dist/cluster/archive/layout.js';
-import { run } from '../../cli/run-cli.js';
-import { freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG, variants } from '../../support/effort.js';
-import { PeerProcess, ProcessCluster } from '../../support/processes.js';
-import { archived, PATIENT, TestArchive } from '../archive/support.js';
+import { run } from '../../cli/run-cli.ts';
+import { freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG, variants } from '../../support/effort.ts';
+import { PeerProcess, ProcessCluster } from '../../support/processes.ts';
+import { archived, PATIENT, TestArchive } from '../archive/support.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

@@ -21,7 +21,7 @@ import { DirectoryStorage } from '../../../dist/cluster/archive/storage/director
 import { Timelines } from '../../../dist/cluster/archive/timelines.js';
 import { ArchivedShard } from '../../../dist/cluster/backup/tools/archived-shard.js';
 import { positionsAt } from '../../../dist/cluster/backup/tools/moments.js';
-import { type Forged, forge, manifestAt, START_MS, TIMELINE, type Write } from '../archive/forged.js';
+import { type Forged, forge, manifestAt, START_MS, TIMELINE, type Write } from '../archive/forged.ts';
 
 const DAY = 86_400;
 const at = (seconds: number) => START_MS + seconds * 1_000;

@@ -1,9 +1,9 @@
 /** How a process that does not upload a shard interprets the leader's backup reports. */
 import { expect, it } from 'vitest';
-import { NO_ENTRY } from '../../../src/cluster/archive/layout.js';
-import { type UploadedShard, Uploader } from '../../../src/cluster/backup/uploader.js';
-import type { UploaderDeps } from '../../../src/cluster/backup/uploader-deps.js';
-import type { ShardBackup } from '../../../src/cluster/protocol.js';
+import { NO_ENTRY } from '../../../src/cluster/archive/layout.ts';
+import { type UploadedShard, Uploader } from '../../../src/cluster/backup/uploader.ts';
+import type { UploaderDeps } from '../../../src/cluster/backup/uploader-deps.ts';
+import type { ShardBackup } from '../../../src/cluster/protocol.ts';
 
 const INTERVAL_MS = 1_000;
 const NOW_MS = 50_000;

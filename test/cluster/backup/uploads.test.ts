@@ -17,11 +17,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { type DiagnosedStatus, type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG, variants } from '../../support/effort.js';
-import { openNonHost, openPartialMode } from '../../support/partial.js';
-import { PeerProcess, ProcessCluster } from '../../support/processes.js';
-import { archived, PATIENT, TestArchive } from '../archive/support.js';
+import { freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG, variants } from '../../support/effort.ts';
+import { openNonHost, openPartialMode } from '../../support/partial.ts';
+import { PeerProcess, ProcessCluster } from '../../support/processes.ts';
+import { archived, PATIENT, TestArchive } from '../archive/support.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

@@ -1,8 +1,8 @@
 /** How long a fault waits for its rescue (rule S11). `sharing/damaged-log.test.ts` runs real ones. */
 import { expect, test } from 'vitest';
-import { rescue } from '../../../src/cluster/damage/rescue.js';
-import type { RescueProgress } from '../../../src/cluster/protocol.js';
-import { TestClock } from '../test-clock.js';
+import { rescue } from '../../../src/cluster/damage/rescue.ts';
+import type { RescueProgress } from '../../../src/cluster/protocol.ts';
+import { TestClock } from '../test-clock.ts';
 
 const FAULT = { code: 'CORRUPT', message: 'a file is damaged' };
 

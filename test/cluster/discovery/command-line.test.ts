@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { has } from '../../support/capabilities.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
+import { has } from '../../support/capabilities.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
 
 const UNSHARE = ['--user', '--map-root-user', '--mount', '--net'];
 

@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { EmptyListError } from '../../../src/cluster/discovery/addresses.js';
-import { dnsReader, type NameService } from '../../../src/cluster/discovery/dns-reader.js';
-import { parseAddress } from '../../../src/net/address.js';
-import { peerSourceOf } from '../../../src/options/discovery.js';
-import { has } from '../../support/capabilities.js';
-import { NameServer } from './name-server.js';
+import { EmptyListError } from '../../../src/cluster/discovery/addresses.ts';
+import { dnsReader, type NameService } from '../../../src/cluster/discovery/dns-reader.ts';
+import { parseAddress } from '../../../src/net/address.ts';
+import { peerSourceOf } from '../../../src/options/discovery.ts';
+import { has } from '../../support/capabilities.ts';
+import { NameServer } from './name-server.ts';
 
 const TYPE_AAAA = 28;
 /** The flags of a DNS reply with the response code 2. */

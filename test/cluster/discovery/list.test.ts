@@ -4,26 +4,26 @@ import { createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { rethrowBug } from '../../../src/base/bugs.js';
-import type { HoldfastError } from '../../../src/base/errors.js';
-import { processClock } from '../../../src/cluster/clock.js';
+import { rethrowBug } from '../../../src/base/bugs.ts';
+import type { HoldfastError } from '../../../src/base/errors.ts';
+import { processClock } from '../../../src/cluster/clock.ts';
 import {
   DiscoveredList,
   type DiscoveryDeps,
   type Pace,
-} from '../../../src/cluster/discovery/discovered-list.js';
-import { functionReader, serveListPeers } from '../../../src/cluster/discovery/function-reader.js';
-import { peerListOf } from '../../../src/cluster/discovery/index.js';
-import type { LinkOptions } from '../../../src/net/link.js';
-import type { ListPeers } from '../../../src/options/discovery.js';
-import { checkOpenOptions, workerSettingsOf } from '../../../src/options/open.js';
-import { helloOf } from '../../net/hello.js';
-import { keysOf } from '../../net/keys.js';
-import { makePeer, until } from '../../net/links.js';
-import { has } from '../../support/capabilities.js';
-import { Authority, pemOf } from '../../support/certificates.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
+} from '../../../src/cluster/discovery/discovered-list.ts';
+import { functionReader, serveListPeers } from '../../../src/cluster/discovery/function-reader.ts';
+import { peerListOf } from '../../../src/cluster/discovery/index.ts';
+import type { LinkOptions } from '../../../src/net/link.ts';
+import type { ListPeers } from '../../../src/options/discovery.ts';
+import { checkOpenOptions, workerSettingsOf } from '../../../src/options/open.ts';
+import { helloOf } from '../../net/hello.ts';
+import { keysOf } from '../../net/keys.ts';
+import { makePeer, until } from '../../net/links.ts';
+import { has } from '../../support/capabilities.ts';
+import { Authority, pemOf } from '../../support/certificates.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
 
 const PACE: Pace = { askMs: 20, urgentAskMs: 20, answerMs: 5_000, probeMs: 5 };
 const DEPS: DiscoveryDeps = {

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
 
 /** Debian installs dnsmasq in a directory that only root has on its PATH. */
 const env = { PATH: `${process.env.PATH}:/usr/sbin` };

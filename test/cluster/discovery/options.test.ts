@@ -6,17 +6,17 @@ import os from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { RespPorts } from '../../../src/cluster/reports/resp-ports.js';
-import { Identity } from '../../../src/disk/identity.js';
-import { optionsFromEnv } from '../../../src/options/environment.js';
+import { RespPorts } from '../../../src/cluster/reports/resp-ports.ts';
+import { Identity } from '../../../src/disk/identity.ts';
+import { optionsFromEnv } from '../../../src/options/environment.ts';
 import {
   checkOpenOptions,
   type OpenOptions,
   withKeptName,
   workerSettingsOf,
-} from '../../../src/options/open.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
+} from '../../../src/options/open.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
 
 const peers = 'orders.internal:7700';
 const check = (options: OpenOptions) =>

@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
-import { run } from '../../cli/run-cli.js';
-import { has } from '../../support/capabilities.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
-import { freePort } from '../../support/ports.js';
+import { run } from '../../cli/run-cli.ts';
+import { has } from '../../support/capabilities.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { freePort } from '../../support/ports.ts';
 
 const TIMEOUT = { timeout: 60_000 };
 const UNSHARE = ['--user', '--map-root-user', '--mount', '--net', '--pid', '--fork', '--kill-child'];

@@ -7,10 +7,10 @@ import { refuseOtherThan } from '../../../dist/net/forwarding.js';
 import { deriveKeys } from '../../../dist/net/secret-keys.js';
 import { connectExactly } from '../../../dist/net/status-client.js';
 import { memberIdOf } from '../../../dist/raft/configuration.js';
-import { run } from '../../cli/run-cli.js';
-import { until } from '../../net/links.js';
-import { openProxy } from '../../net/proxies.js';
-import { freeAddress } from '../../support/cluster.js';
+import { run } from '../../cli/run-cli.ts';
+import { until } from '../../net/links.ts';
+import { openProxy } from '../../net/proxies.ts';
+import { freeAddress } from '../../support/cluster.ts';
 
 const WITHIN = { timeout: 90_000 };
 const POLL = { timeout: 20_000 };

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 
-import { PeerProcess } from '../../support/processes.js';
+import { PeerProcess } from '../../support/processes.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store, type StoreEvents } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { run } from '../../cli/run-cli.js';
-import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
+import { run } from '../../cli/run-cli.ts';
+import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 const SOON = { timeout: 30_000 };

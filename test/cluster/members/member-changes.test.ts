@@ -1,13 +1,13 @@
 import { describe, expect, it, vi } from 'vitest';
-import type { Clock } from '../../../src/cluster/clock.js';
-import { LeaderReports } from '../../../src/cluster/leader-reports.js';
-import { MemberChanges, type MemberChangesDeps } from '../../../src/cluster/members/member-changes.js';
-import { PartialModeMembers } from '../../../src/cluster/partial/worker/partial-members.js';
-import type { Network } from '../../../src/cluster/transport.js';
-import { revisionOf, votersOf } from '../../../src/raft/configuration.js';
-import type { MemberId } from '../../../src/raft/types.js';
-import { Cluster } from '../../raft/cluster.js';
-import { rowOf } from '../connected.js';
+import type { Clock } from '../../../src/cluster/clock.ts';
+import { LeaderReports } from '../../../src/cluster/leader-reports.ts';
+import { MemberChanges, type MemberChangesDeps } from '../../../src/cluster/members/member-changes.ts';
+import { PartialModeMembers } from '../../../src/cluster/partial/worker/partial-members.ts';
+import type { Network } from '../../../src/cluster/transport.ts';
+import { revisionOf, votersOf } from '../../../src/raft/configuration.ts';
+import type { MemberId } from '../../../src/raft/types.ts';
+import { Cluster } from '../../raft/cluster.ts';
+import { rowOf } from '../connected.ts';
 
 /** Elects peer 1, which is connected to the processes in `up`. `run` passes two seconds. */
 function lead(cluster: Cluster, up: readonly MemberId[], shard = 0, isPartialMode = false) {

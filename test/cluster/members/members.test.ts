@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 
 /** Each test starts up to ten peers. */
 vi.setConfig({ testTimeout: 60_000 });

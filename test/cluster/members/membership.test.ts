@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import type { HoldfastError } from '../../../src/base/errors.js';
-import { bootstrapOf, recoveredBootstrap } from '../../../src/cluster/members/bootstrap.js';
-import { Membership, type MembershipRun } from '../../../src/cluster/members/membership.js';
-import { continuedBootstrap } from '../../../src/cluster/partial/bootstrap.js';
-import { PartialModeMembership } from '../../../src/cluster/partial/partial-membership.js';
-import { type ConnectedPeer, connectedPeerOf } from '../../../src/cluster/transport.js';
-import type { BootstrapRecord } from '../../../src/disk/identity.js';
-import type { Hello, PeerKind } from '../../../src/net/handshake.js';
-import { memberIdOf } from '../../../src/raft/configuration.js';
-import { TIMERS } from '../../../src/raft/limits.js';
-import type { MemberId } from '../../../src/raft/types.js';
+import type { HoldfastError } from '../../../src/base/errors.ts';
+import { bootstrapOf, recoveredBootstrap } from '../../../src/cluster/members/bootstrap.ts';
+import { Membership, type MembershipRun } from '../../../src/cluster/members/membership.ts';
+import { continuedBootstrap } from '../../../src/cluster/partial/bootstrap.ts';
+import { PartialModeMembership } from '../../../src/cluster/partial/partial-membership.ts';
+import { type ConnectedPeer, connectedPeerOf } from '../../../src/cluster/transport.ts';
+import type { BootstrapRecord } from '../../../src/disk/identity.ts';
+import type { Hello, PeerKind } from '../../../src/net/handshake.ts';
+import { memberIdOf } from '../../../src/raft/configuration.ts';
+import { TIMERS } from '../../../src/raft/limits.ts';
+import type { MemberId } from '../../../src/raft/types.ts';
 
 const PEERS = ['a', 'b', 'c'].map((name, i) => ({ name, address: `127.0.0.1:${7600 + i}` }));
 const hex = (digit: string): string => digit.repeat(32);

@@ -1,9 +1,9 @@
 /** What a process infers from the connections that its peers report (rules C13, C17 and C18). */
 import { describe, expect, it } from 'vitest';
-import { Mesh } from '../../../src/cluster/members/mesh.js';
-import { REPORT } from '../../../src/cluster/reports/report-shape.js';
-import { decodeJson } from '../../../src/net/codec/json-body.js';
-import { rowOf } from '../connected.js';
+import { Mesh } from '../../../src/cluster/members/mesh.ts';
+import { REPORT } from '../../../src/cluster/reports/report-shape.ts';
+import { decodeJson } from '../../../src/net/codec/json-body.ts';
+import { rowOf } from '../connected.ts';
 
 const FIVE = { voters: [1, 2, 3, 4, 5] };
 

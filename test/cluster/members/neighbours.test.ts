@@ -2,7 +2,7 @@
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { reasonOfWaiting } from '../../../dist/status/opening.js';
-import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.js';
+import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -3,9 +3,9 @@ import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } 
 import { join } from 'node:path';
 import { open, type Store, type StoreEvents } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import { recordTimers } from '../../support/timers.js';
+import { TestCluster } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import { recordTimers } from '../../support/timers.ts';
 
 /** Each test starts up to six peers. */
 vi.setConfig({ testTimeout: 120_000 });

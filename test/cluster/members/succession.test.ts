@@ -1,14 +1,14 @@
 /** Voter selection in a discovered cluster (rule C8), and decoding of roll call messages. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type RunningProcess, Succession } from '../../../src/cluster/members/succession.js';
+import { type RunningProcess, Succession } from '../../../src/cluster/members/succession.ts';
 import {
   decodeRollCall,
   encodeRollCall,
   type RollCallMessage,
-} from '../../../src/cluster/roll-call/messages.js';
-import { frameHeaderBytes } from '../../../src/net/codec/frame.js';
-import { type Departure, type Member, memberOf } from '../../../src/raft/configuration.js';
+} from '../../../src/cluster/roll-call/messages.ts';
+import { frameHeaderBytes } from '../../../src/net/codec/frame.ts';
+import { type Departure, type Member, memberOf } from '../../../src/raft/configuration.ts';
 
 /** Returns a listed process. Its host is `h` and its id, unless `more` has an address. */
 function process(id: number, more: Partial<RunningProcess> = {}): RunningProcess {

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { PeerProcess } from '../../support/processes.js';
-import { TcpProxy } from '../../support/tcp-proxy.js';
+import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { PeerProcess } from '../../support/processes.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 const SOON = { timeout: 30_000 };

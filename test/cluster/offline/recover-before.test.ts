@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { shardDirectory } from '../../../dist/disk/identity.js';
-import { run } from '../../cli/run-cli.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { run } from '../../cli/run-cli.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 
 const TIMEOUT = { timeout: 120_000 };
 

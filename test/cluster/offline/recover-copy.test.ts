@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';
-import { run } from '../../cli/run-cli.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
+import { run } from '../../cli/run-cli.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

@@ -2,9 +2,9 @@
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { recoverCluster } from '../../../src/cluster/offline/recover.js';
-import { run } from '../../cli/run-cli.js';
-import { freeAddress, TestCluster } from '../../support/cluster.js';
+import { recoverCluster } from '../../../src/cluster/offline/recover.ts';
+import { run } from '../../cli/run-cli.ts';
+import { freeAddress, TestCluster } from '../../support/cluster.ts';
 
 const TIMEOUT = { timeout: 60_000 };
 

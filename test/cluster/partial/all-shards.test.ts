@@ -4,8 +4,8 @@ import { createRedis } from 'holdfast/ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { requestOf } from '../../../dist/commands/client-api.js';
 import { native } from '../../../dist/native/addon.js';
-import { failure } from '../../commands/suite/subject.js';
-import { type TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { failure } from '../../commands/suite/subject.ts';
+import { type TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 import {
   heldShards,
   openNonHost,
@@ -13,8 +13,8 @@ import {
   shardOf,
   startSpare,
   tagOf,
-} from '../../support/partial.js';
-import { openNonHostEngine } from './non-host-engine.js';
+} from '../../support/partial.ts';
+import { openNonHostEngine } from './non-host-engine.ts';
 
 // The tests start processes and move shards, which takes long on a busy machine.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });

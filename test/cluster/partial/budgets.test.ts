@@ -1,13 +1,13 @@
 /** How per-shard memory budgets restrict membership changes and the order of their moves (rule H10). */
 import { describe, expect, it, vi } from 'vitest';
-import { LeaderReports } from '../../../src/cluster/leader-reports.js';
-import { memoryConflict, partsOf } from '../../../src/cluster/partial/budgets.js';
-import { Moves } from '../../../src/cluster/partial/moves.js';
-import { firstPlacement } from '../../../src/cluster/partial/placement-table.js';
-import type { MaxMemoryPolicy } from '../../../src/native/addon.js';
-import type { Configuration, Member } from '../../../src/raft/configuration.js';
-import { membersOfRow } from '../../../src/raft/configuration.js';
-import { plannedMoves } from '../../support/planned-moves.js';
+import { LeaderReports } from '../../../src/cluster/leader-reports.ts';
+import { memoryConflict, partsOf } from '../../../src/cluster/partial/budgets.ts';
+import { Moves } from '../../../src/cluster/partial/moves.ts';
+import { firstPlacement } from '../../../src/cluster/partial/placement-table.ts';
+import type { MaxMemoryPolicy } from '../../../src/native/addon.ts';
+import type { Configuration, Member } from '../../../src/raft/configuration.ts';
+import { membersOfRow } from '../../../src/raft/configuration.ts';
+import { plannedMoves } from '../../support/planned-moves.ts';
 
 // Planning all removals takes some seconds on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });

@@ -1,7 +1,7 @@
 import type { Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { TestCluster } from '../../support/cluster.js';
-import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.js';
+import type { TestCluster } from '../../support/cluster.ts';
+import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.ts';
 
 describe('calls to a shard that the process does not host', () => {
   let cluster: TestCluster;

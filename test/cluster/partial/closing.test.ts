@@ -1,10 +1,10 @@
 /** What `close()` waits for, especially with partial replication (rule C12). */
 import { describe, expect, it } from 'vitest';
-import { type JoinAndLeaveDeps, leave } from '../../../src/cluster/members/join-and-leave.js';
-import { Mesh } from '../../../src/cluster/members/mesh.js';
-import { OWN_ROWS } from '../../../src/cluster/partial/vote-rules.js';
-import type { DriverStatus, PeerInfo } from '../../../src/cluster/protocol.js';
-import { rowOf } from '../connected.js';
+import { type JoinAndLeaveDeps, leave } from '../../../src/cluster/members/join-and-leave.ts';
+import { Mesh } from '../../../src/cluster/members/mesh.ts';
+import { OWN_ROWS } from '../../../src/cluster/partial/vote-rules.ts';
+import type { DriverStatus, PeerInfo } from '../../../src/cluster/protocol.ts';
+import { rowOf } from '../connected.ts';
 
 const SELF = { id: 1, runId: 'run', isDurable: true };
 const LIMITS = { timeoutMs: 10_000, isolatedMs: 1_000 };

@@ -2,14 +2,14 @@
 import { beforeEach, describe, expect, vi } from 'vitest';
 import { AsyncCommands } from '../../../dist/commands/api/async.js';
 import { Meter } from '../../../dist/commands/api/meter.js';
-import { describeBlocking } from '../../commands/suite/blocking.js';
-import { describeCommands } from '../../commands/suite/index.js';
-import { type Subject, sharedSubject, surfaceOf } from '../../commands/suite/subject.js';
-import { taggedExecutor } from '../../commands/suite/tagged.js';
-import { describeTransactions } from '../../commands/suite/transactions.js';
-import { IS_LONG } from '../../support/effort.js';
-import { openPartialMode, tagOf } from '../../support/partial.js';
-import { openNonHostEngine } from './non-host-engine.js';
+import { describeBlocking } from '../../commands/suite/blocking.ts';
+import { describeCommands } from '../../commands/suite/index.ts';
+import { type Subject, sharedSubject, surfaceOf } from '../../commands/suite/subject.ts';
+import { taggedExecutor } from '../../commands/suite/tagged.ts';
+import { describeTransactions } from '../../commands/suite/transactions.ts';
+import { IS_LONG } from '../../support/effort.ts';
+import { openPartialMode, tagOf } from '../../support/partial.ts';
+import { openNonHostEngine } from './non-host-engine.ts';
 
 // The suites start a cluster, which takes long on a busy machine.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });

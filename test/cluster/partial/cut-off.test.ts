@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { it } from 'vitest';
-import { eventually } from '../../console/support.js';
-import { openProxy } from '../../net/proxies.js';
-import { freeAddress, temporaryDirectory } from '../../support/cluster.js';
+import { eventually } from '../../console/support.ts';
+import { openProxy } from '../../net/proxies.ts';
+import { freeAddress, temporaryDirectory } from '../../support/cluster.ts';
 
 it('is not ready while it cannot reach a shard that other processes can use', {
   timeout: 180_000,

@@ -6,12 +6,12 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { LeaderPages } from '../../../dist/cluster/partial/app/leader-pages.js';
 import { decodeStreamFrame } from '../../../dist/cluster/partial/events/event-stream.js';
 import { decodeReply } from '../../../dist/resp/codec/reply.js';
-import { lightClient, PATIENT, take } from '../../commands/feeds/support.js';
-import { RawClient, request } from '../../resp-server/raw-client.js';
-import type { TestCluster } from '../../support/cluster.js';
-import { IS_LONG } from '../../support/effort.js';
-import { heldShards, openNonHost, openPartialMode, startSpare, tagOf } from '../../support/partial.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { lightClient, PATIENT, take } from '../../commands/feeds/support.ts';
+import { RawClient, request } from '../../resp-server/raw-client.ts';
+import type { TestCluster } from '../../support/cluster.ts';
+import { IS_LONG } from '../../support/effort.ts';
+import { heldShards, openNonHost, openPartialMode, startSpare, tagOf } from '../../support/partial.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 

@@ -2,9 +2,9 @@
 import { formatPrometheus, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { failure } from '../../commands/suite/subject.js';
-import { freeAddress } from '../../support/cluster.js';
-import { heldShards, openNonHost, openPartialMode, startSpare, tagOf } from '../../support/partial.js';
+import { failure } from '../../commands/suite/subject.ts';
+import { freeAddress } from '../../support/cluster.ts';
+import { heldShards, openNonHost, openPartialMode, startSpare, tagOf } from '../../support/partial.ts';
 
 // The tests start processes and move shards, which takes long on a busy machine.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });

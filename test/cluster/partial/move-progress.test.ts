@@ -1,21 +1,21 @@
 /** How a membership change tells advancing moves from stuck ones. */
 import { describe, expect, it } from 'vitest';
-import { LeaderReports } from '../../../src/cluster/leader-reports.js';
-import { Moves } from '../../../src/cluster/partial/moves.js';
+import { LeaderReports } from '../../../src/cluster/leader-reports.ts';
+import { Moves } from '../../../src/cluster/partial/moves.ts';
 import {
   awaitsVoter,
   countsPredecessor,
   nextOfRow,
   replacesLostVote,
-} from '../../../src/cluster/partial/row-members.js';
-import { MoveEvents } from '../../../src/cluster/partial/worker/move-events.js';
-import type { ShardReport } from '../../../src/cluster/protocol.js';
-import type { MemberReply } from '../../../src/engine/member-requests.js';
-import { Members, untilDone } from '../../../src/engine/members.js';
-import { MoveWatch } from '../../../src/engine/partial/move-watch.js';
-import { type Configuration, withOnlyVoter } from '../../../src/raft/configuration.js';
-import type { PendingMoves } from '../../../src/status/partial.js';
-import { activityText } from '../../../src/status/partial.js';
+} from '../../../src/cluster/partial/row-members.ts';
+import { MoveEvents } from '../../../src/cluster/partial/worker/move-events.ts';
+import type { ShardReport } from '../../../src/cluster/protocol.ts';
+import type { MemberReply } from '../../../src/engine/member-requests.ts';
+import { Members, untilDone } from '../../../src/engine/members.ts';
+import { MoveWatch } from '../../../src/engine/partial/move-watch.ts';
+import { type Configuration, withOnlyVoter } from '../../../src/raft/configuration.ts';
+import type { PendingMoves } from '../../../src/status/partial.ts';
+import { activityText } from '../../../src/status/partial.ts';
 
 function advances(...states: PendingMoves[]): boolean[] {
   const watch = new MoveWatch();

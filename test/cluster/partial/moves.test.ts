@@ -2,8 +2,8 @@ import { cpSync, linkSync, readdirSync, readFileSync, rmSync, statSync, writeFil
 import { join } from 'node:path';
 import type { Store } from 'holdfast';
 import { describe, expect, it, vi } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG } from '../../support/effort.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG } from '../../support/effort.ts';
 import {
   blockDrafts,
   borrowAndDrop,
@@ -12,7 +12,7 @@ import {
   openPartialMode,
   startSpare,
   tagOf,
-} from '../../support/partial.js';
+} from '../../support/partial.ts';
 
 const TAGS = [0, 1, 2, 3].map((shard) => tagOf(shard));
 const LONG = { timeout: 30_000, interval: 50 };

@@ -2,7 +2,7 @@
 import { PartialModeEngine } from '../../../dist/cluster/partial/app/partial-engine.js';
 import { checkOpenOptions } from '../../../dist/options/open.js';
 import { StoreEmitter } from '../../../dist/store/monitoring/emitter.js';
-import type { TestCluster } from '../../support/cluster.js';
+import type { TestCluster } from '../../support/cluster.ts';
 
 /** Starts a process that lacks all shards but shard 0, as `open` does. */
 export async function openNonHostEngine(

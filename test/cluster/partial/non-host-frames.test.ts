@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RequestWriter } from '../../../src/cluster/entry-payload.js';
+import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
 import {
   decodeOutcomes,
   decodePiece,
@@ -9,9 +9,9 @@ import {
   encodeReads,
   type Piece,
   Pieces,
-} from '../../../src/cluster/partial/worker/non-host-frames.js';
-import { native } from '../../../src/native/addon.js';
-import { frameHeaderBytes } from '../../../src/net/codec/frame.js';
+} from '../../../src/cluster/partial/worker/non-host-frames.ts';
+import { native } from '../../../src/native/addon.ts';
+import { frameHeaderBytes } from '../../../src/net/codec/frame.ts';
 
 function piecesOf(index: number, outcomes: Buffer): Piece[] {
   const pieces: Piece[] = [];

@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { formatPrometheus, Health, type Store, type StoreEvents } from 'holdfast';
 import { expect, it } from 'vitest';
 import { reasonOfWaiting } from '../../../dist/status/opening.js';
-import { run, startInTest } from '../../cli/run-cli.js';
-import { consoleOf, eventually } from '../../console/support.js';
-import { freeAddress } from '../../support/cluster.js';
-import { IS_LONG } from '../../support/effort.js';
-import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.js';
+import { run, startInTest } from '../../cli/run-cli.ts';
+import { consoleOf, eventually } from '../../console/support.ts';
+import { freeAddress } from '../../support/cluster.ts';
+import { IS_LONG } from '../../support/effort.ts';
+import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.ts';
 
 const LONG = { timeout: 180_000 };
 const metricsOf = async (store: Store) => formatPrometheus(await store.metrics());

@@ -3,8 +3,8 @@ import { HoldfastError, type OpenOptions, open, optionsFromEnv, type Store } fro
 import { TestClock, testRedis } from 'holdfast/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { NO_READS } from '../../../dist/native/read-handle.js';
-import { failure } from '../../commands/suite/subject.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { failure } from '../../commands/suite/subject.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 const peers = { a: '127.0.0.1:1', b: '127.0.0.1:2', c: '127.0.0.1:3' };
 

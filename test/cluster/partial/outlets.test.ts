@@ -1,9 +1,9 @@
 /** The leader holds back replies to a non-host until its pending events are sent (rule H9). */
 import { expect, it, onTestFinished } from 'vitest';
-import { NO_ITEMS } from '../../../src/cluster/partial/events/event-stream.js';
-import { Outlets } from '../../../src/cluster/partial/events/outlets.js';
-import { native } from '../../../src/native/addon.js';
-import { wakeUpSocket } from '../../../src/native/wake-up-socket.js';
+import { NO_ITEMS } from '../../../src/cluster/partial/events/event-stream.ts';
+import { Outlets } from '../../../src/cluster/partial/events/outlets.ts';
+import { native } from '../../../src/native/addon.ts';
+import { wakeUpSocket } from '../../../src/native/wake-up-socket.ts';
 
 const NON_HOST = 2;
 

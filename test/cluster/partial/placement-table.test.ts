@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { firstPlacement, targetOf, withMove } from '../../../src/cluster/partial/placement-table.js';
-import type { Member, Placed, PlacementTable } from '../../../src/raft/configuration.js';
-import { plannedMoves } from '../../support/planned-moves.js';
+import { firstPlacement, targetOf, withMove } from '../../../src/cluster/partial/placement-table.ts';
+import type { Member, Placed, PlacementTable } from '../../../src/raft/configuration.ts';
+import { plannedMoves } from '../../support/planned-moves.ts';
 
 const membersOf = (count: number, zones = 0): Member[] =>
   Array.from({ length: count }, (_, at) => ({

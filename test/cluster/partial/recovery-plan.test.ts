@@ -8,10 +8,10 @@ import {
   planRecoveries,
   surveyedGenerations,
   withRecoveries,
-} from '../../../src/cluster/partial/recovery-plan.js';
-import type { ShardCopy, Survey } from '../../../src/engine/partial-requests.js';
-import type { Configuration } from '../../../src/raft/configuration.js';
-import { startOf } from '../../../src/raft/partial/generation.js';
+} from '../../../src/cluster/partial/recovery-plan.ts';
+import type { ShardCopy, Survey } from '../../../src/engine/partial-requests.ts';
+import type { Configuration } from '../../../src/raft/configuration.ts';
+import { startOf } from '../../../src/raft/partial/generation.ts';
 
 const nameOf = (id: number) => `p${id}`;
 const DECIDED: Configuration = {

@@ -3,11 +3,11 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store, type StoreStatus } from 'holdfast';
 import { describe, expect, it, vi } from 'vitest';
-import { run } from '../../cli/run-cli.js';
-import { freePeers, type TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG, variants } from '../../support/effort.js';
-import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { run } from '../../cli/run-cli.ts';
+import { freePeers, type TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG, variants } from '../../support/effort.ts';
+import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 const LONG = { timeout: 60_000, interval: 50 };
 const PATIENT = { timeoutMs: 60_000, openTimeoutMs: 100_000 };

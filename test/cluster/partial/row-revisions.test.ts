@@ -1,7 +1,7 @@
 /** A member is removed only when no leader can still follow a row that names it (rule H5). */
 import { expect, it } from 'vitest';
-import { RowRevisions } from '../../../src/cluster/partial/row-revisions.js';
-import type { Configuration } from '../../../src/raft/configuration.js';
+import { RowRevisions } from '../../../src/cluster/partial/row-revisions.ts';
+import type { Configuration } from '../../../src/raft/configuration.ts';
 
 const tableAt = (revision: number, first: string): Configuration => {
   return { members: [], outgoing: [], revision, placement: [[], [first], ['c']] };

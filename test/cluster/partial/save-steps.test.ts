@@ -6,9 +6,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { decodeText } from '../../../src/cluster/app/client.js';
-import { processClock } from '../../../src/cluster/clock.js';
-import { saveShards } from '../../../src/cluster/partial/app/save-shards.js';
+import { decodeText } from '../../../src/cluster/app/client.ts';
+import { processClock } from '../../../src/cluster/clock.ts';
+import { saveShards } from '../../../src/cluster/partial/app/save-shards.ts';
 import {
   decodeSaveReply,
   decodeSaveRequest,
@@ -18,14 +18,14 @@ import {
   replyOf,
   type SaveReply,
   type SaveRequest,
-} from '../../../src/cluster/partial/worker/save-frames.js';
-import type { ToShard } from '../../../src/cluster/protocol.js';
-import { SnapshotStore } from '../../../src/cluster/snapshot/snapshot-store.js';
-import { FrameKind } from '../../../src/net/codec/frame.js';
-import { TIMERS } from '../../../src/raft/limits.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { tagOf } from '../../support/partial.js';
-import { ENVELOPE, TestPeer } from '../test-peer.js';
+} from '../../../src/cluster/partial/worker/save-frames.ts';
+import type { ToShard } from '../../../src/cluster/protocol.ts';
+import { SnapshotStore } from '../../../src/cluster/snapshot/snapshot-store.ts';
+import { FrameKind } from '../../../src/net/codec/frame.ts';
+import { TIMERS } from '../../../src/raft/limits.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { tagOf } from '../../support/partial.ts';
+import { ENVELOPE, TestPeer } from '../test-peer.ts';
 
 const WAIT = { timeout: 10_000, interval: 5 };
 const FORMAT = { version: 10, compress: true };

@@ -6,10 +6,10 @@ import { open, type Store } from 'holdfast';
 import { diffRdb, inspectRdb, saveRdb } from 'holdfast/rdb';
 import { Cluster, Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { run } from '../../cli/run-cli.js';
-import { nextFailure, startPrimary } from '../../store/upstream/support.js';
-import { type TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG } from '../../support/effort.js';
+import { run } from '../../cli/run-cli.ts';
+import { nextFailure, startPrimary } from '../../store/upstream/support.ts';
+import { type TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG } from '../../support/effort.ts';
 import {
   blockDrafts,
   borrowAndDrop,
@@ -19,9 +19,9 @@ import {
   shardOf,
   startSpare,
   tagOf,
-} from '../../support/partial.js';
-import { redisVersion } from '../../support/redis.js';
-import { startRedisCluster } from '../../support/rivals/redis-cluster.js';
+} from '../../support/partial.ts';
+import { redisVersion } from '../../support/redis.ts';
+import { startRedisCluster } from '../../support/rivals/redis-cluster.ts';
 
 const LONG = { timeout: 30_000, interval: 50 };
 const SMALL = {

@@ -2,11 +2,11 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { Borrower } from '../../../src/cluster/partial/app/borrow.js';
-import { PartialModeSaves } from '../../../src/cluster/partial/app/partial-saves.js';
-import type { LocalData } from '../../../src/engine/engine.js';
-import { Keyspace } from '../../../src/store/keyspace.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import type { Borrower } from '../../../src/cluster/partial/app/borrow.ts';
+import { PartialModeSaves } from '../../../src/cluster/partial/app/partial-saves.ts';
+import type { LocalData } from '../../../src/engine/engine.ts';
+import { Keyspace } from '../../../src/store/keyspace.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 const positionOf = (isComplete: boolean) => JSON.stringify({ replicationId: 'id', offset: 1, isComplete });
 

@@ -1,13 +1,13 @@
 /** Both sides of a non-host's reads (rule H2), on the real keyspace. The test controls time, delays and the lease. */
 
 import { expect, it, onTestFinished } from 'vitest';
-import { RequestWriter } from '../../../src/cluster/entry-payload.js';
-import { LeaderReads } from '../../../src/cluster/partial/worker/leader-reads.js';
-import { decodeOutcomes } from '../../../src/cluster/partial/worker/non-host-frames.js';
-import { OwnReads } from '../../../src/cluster/partial/worker/own-reads.js';
-import { type Outcomes, PartialModeMachine } from '../../../src/cluster/partial/worker/partial-machine.js';
-import { native } from '../../../src/native/addon.js';
-import { TestClock } from '../test-clock.js';
+import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
+import { LeaderReads } from '../../../src/cluster/partial/worker/leader-reads.ts';
+import { decodeOutcomes } from '../../../src/cluster/partial/worker/non-host-frames.ts';
+import { OwnReads } from '../../../src/cluster/partial/worker/own-reads.ts';
+import { type Outcomes, PartialModeMachine } from '../../../src/cluster/partial/worker/partial-machine.ts';
+import { native } from '../../../src/native/addon.ts';
+import { TestClock } from '../test-clock.ts';
 
 const NON_HOST = 2;
 const TIMEOUT_MS = 500;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { DriverStatus } from '../../../src/cluster/protocol.js';
-import { LeaderBalancer, type LeaderTransfer } from '../../../src/cluster/reports/leader-balancer.js';
-import { rowOf } from '../connected.js';
+import type { DriverStatus } from '../../../src/cluster/protocol.ts';
+import { LeaderBalancer, type LeaderTransfer } from '../../../src/cluster/reports/leader-balancer.ts';
+import { rowOf } from '../connected.ts';
 
 /** The status of shards with these leaders, as member 1 reports it. */
 const shardsOf = (...leaders: number[]): DriverStatus[] =>

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { processClock } from '../../../src/cluster/clock.js';
-import { votersStatus } from '../../../src/cluster/followers.js';
-import { Mesh } from '../../../src/cluster/members/mesh.js';
-import type { PeerInfo, ShardReport } from '../../../src/cluster/protocol.js';
-import { MemberService, type MemberServiceDeps } from '../../../src/cluster/reports/member-service.js';
-import { frameHeaderBytes } from '../../../src/net/codec/frame.js';
-import { Cluster, configurationOf } from '../../raft/cluster.js';
-import { rowOf } from '../connected.js';
+import { processClock } from '../../../src/cluster/clock.ts';
+import { votersStatus } from '../../../src/cluster/followers.ts';
+import { Mesh } from '../../../src/cluster/members/mesh.ts';
+import type { PeerInfo, ShardReport } from '../../../src/cluster/protocol.ts';
+import { MemberService, type MemberServiceDeps } from '../../../src/cluster/reports/member-service.ts';
+import { frameHeaderBytes } from '../../../src/net/codec/frame.ts';
+import { Cluster, configurationOf } from '../../raft/cluster.ts';
+import { rowOf } from '../connected.ts';
 
 const REPORT: ShardReport = {
   shard: 0,

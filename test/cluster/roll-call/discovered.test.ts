@@ -6,8 +6,8 @@ import { mkdirSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
+import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 const SOON = { timeout: 30_000 };

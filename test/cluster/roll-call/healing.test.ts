@@ -7,7 +7,7 @@ import {
   type HammerResult,
   type PeerProcess,
   ProcessCluster,
-} from '../../support/processes.js';
+} from '../../support/processes.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 const SOON = { timeout: 30_000 };

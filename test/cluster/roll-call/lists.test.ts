@@ -5,8 +5,8 @@
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, expect, test, vi } from 'vitest';
-import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 const SOON = { timeout: 30_000 };

@@ -4,10 +4,10 @@ import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { FixedList } from '../../../dist/cluster/discovery/peer-list.js';
 import { describeWait } from '../../../dist/cluster/roll-call/wait-text.js';
-import { freeAddress, temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import { ROOT } from '../../support/markdown.js';
-import { PeerProcess } from '../../support/processes.js';
+import { freeAddress, temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { PeerProcess } from '../../support/processes.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 const SOON = { timeout: 30_000 };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Barriers } from '../../../src/cluster/shard/barriers.js';
+import { Barriers } from '../../../src/cluster/shard/barriers.ts';
 
 describe('barriers', () => {
   it('request a read index once, and resolve when it is applied', () => {

@@ -4,9 +4,9 @@ import {
   indexForStandbys,
   keptBytesMax,
   writeRate,
-} from '../../../src/cluster/shard/compaction.js';
-import { LogBudget } from '../../../src/cluster/snapshot/log-budget.js';
-import type { FollowerStatus } from '../../../src/raft/types.js';
+} from '../../../src/cluster/shard/compaction.ts';
+import { LogBudget } from '../../../src/cluster/snapshot/log-budget.ts';
+import type { FollowerStatus } from '../../../src/raft/types.ts';
 
 const follower = (id: number, match: number, state: FollowerStatus['state']): FollowerStatus => {
   return { id, votes: true, match, state, lostState: false, lacksData: false, isReplaying: false };

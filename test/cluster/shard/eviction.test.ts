@@ -1,7 +1,7 @@
 /** Peers with a memory limit: a key that the leader evicts is removed on every peer. */
 import type { Store } from 'holdfast';
 import { expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
+import { TestCluster } from '../../support/cluster.ts';
 
 const MIB = 1024 * 1024;
 const VALUE = 'v'.repeat(100);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { WorkerEvent } from '../../../src/cluster/protocol.js';
-import { FailoverObserver } from '../../../src/cluster/shard/failover-observer.js';
+import type { WorkerEvent } from '../../../src/cluster/protocol.ts';
+import { FailoverObserver } from '../../../src/cluster/shard/failover-observer.ts';
 
 describe('an observer', () => {
   const observe = () => {

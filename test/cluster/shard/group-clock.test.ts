@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { GroupTime } from '../../../src/cluster/entry-payload.js';
-import { GroupClock } from '../../../src/cluster/shard/group-clock.js';
-import { encodeTime } from '../../support/payloads.js';
-import { TestPeer, timeAt } from '../test-peer.js';
+import type { GroupTime } from '../../../src/cluster/entry-payload.ts';
+import { GroupClock } from '../../../src/cluster/shard/group-clock.ts';
+import { encodeTime } from '../../support/payloads.ts';
+import { TestPeer, timeAt } from '../test-peer.ts';
 
 const START = 1_700_000_000_000;
 const MINUTE = 60_000;

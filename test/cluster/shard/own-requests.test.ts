@@ -1,10 +1,10 @@
 /** Sessions expire while a process's first write is in flight (rule X4). The test plays the leader. */
 import { expect, test, vi } from 'vitest';
-import { decodeText } from '../../../src/cluster/app/client.js';
-import { Attempt } from '../../../src/commands/executor.js';
-import { native } from '../../../src/native/addon.js';
-import { decodeBatch, encodeBatch, encodeControl, encodePayload } from '../../support/payloads.js';
-import { TestPeer, timeAt } from '../test-peer.js';
+import { decodeText } from '../../../src/cluster/app/client.ts';
+import { Attempt } from '../../../src/commands/executor.ts';
+import { native } from '../../../src/native/addon.ts';
+import { decodeBatch, encodeBatch, encodeControl, encodePayload } from '../../support/payloads.ts';
+import { TestPeer, timeAt } from '../test-peer.ts';
 
 /** The peers cannot distinguish expired sessions with ids that differ by this number. */
 const BUCKETS = 1_024;

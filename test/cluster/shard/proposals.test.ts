@@ -1,9 +1,9 @@
 /** How a leader turns session batches from other processes into log entries. */
 import { describe, expect, it } from 'vitest';
-import { RequestWriter, requestsOf } from '../../../src/cluster/entry-payload.js';
-import { FrameKind } from '../../../src/net/codec/frame.js';
-import { encodeBatch, encodeProposal } from '../../support/payloads.js';
-import { TestPeer } from '../test-peer.js';
+import { RequestWriter, requestsOf } from '../../../src/cluster/entry-payload.ts';
+import { FrameKind } from '../../../src/net/codec/frame.ts';
+import { encodeBatch, encodeProposal } from '../../support/payloads.ts';
+import { TestPeer } from '../test-peer.ts';
 
 /** The sizes of runs that fill the 32 MiB in the queue of a leader. */
 const FULL_QUEUE: number[] = Array(128).fill(256 * 1024);

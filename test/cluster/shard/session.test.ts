@@ -1,11 +1,11 @@
 /** The sending side of a session. The test controls when requests can be sent, and their outcomes. */
 import { describe, expect, it } from 'vitest';
-import { decodeText } from '../../../src/cluster/app/client.js';
-import { RequestWriter } from '../../../src/cluster/entry-payload.js';
-import { CallerId } from '../../../src/cluster/protocol.js';
-import { Field } from '../../../src/raft/native-log.js';
-import { decodeBatch, encodeOutcome, encodeTime } from '../../support/payloads.js';
-import { TestPeer, TIMEOUT_MS, timeAt } from '../test-peer.js';
+import { decodeText } from '../../../src/cluster/app/client.ts';
+import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
+import { CallerId } from '../../../src/cluster/protocol.ts';
+import { Field } from '../../../src/raft/native-log.ts';
+import { decodeBatch, encodeOutcome, encodeTime } from '../../support/payloads.ts';
+import { TestPeer, TIMEOUT_MS, timeAt } from '../test-peer.ts';
 
 /** The native session of a follower. */
 class Session {

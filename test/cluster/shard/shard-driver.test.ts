@@ -1,15 +1,15 @@
 /** A shard driver on the real Raft core and keyspace. The test controls the clock, peers and disk. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { DivergenceError } from '../../../src/cluster/comparison.js';
-import type { FromWorker } from '../../../src/cluster/protocol.js';
-import { LogStorage } from '../../../src/cluster/shard/log-storage.js';
-import { LogBudget } from '../../../src/cluster/snapshot/log-budget.js';
-import { ShardTransport } from '../../../src/cluster/transport.js';
-import { native } from '../../../src/native/addon.js';
-import { FrameKind } from '../../../src/net/codec/frame.js';
-import type { ReadIndex } from '../../../src/raft/types.js';
-import { encodeControl, encodePayload, encodeTime } from '../../support/payloads.js';
-import { ENVELOPE, TestPeer, timeAt } from '../test-peer.js';
+import { DivergenceError } from '../../../src/cluster/comparison.ts';
+import type { FromWorker } from '../../../src/cluster/protocol.ts';
+import { LogStorage } from '../../../src/cluster/shard/log-storage.ts';
+import { LogBudget } from '../../../src/cluster/snapshot/log-budget.ts';
+import { ShardTransport } from '../../../src/cluster/transport.ts';
+import { native } from '../../../src/native/addon.ts';
+import { FrameKind } from '../../../src/net/codec/frame.ts';
+import type { ReadIndex } from '../../../src/raft/types.ts';
+import { encodeControl, encodePayload, encodeTime } from '../../support/payloads.ts';
+import { ENVELOPE, TestPeer, timeAt } from '../test-peer.ts';
 
 const TIME = timeAt();
 

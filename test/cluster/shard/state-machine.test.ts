@@ -1,9 +1,9 @@
 /** How a shard's worker learns that the apply thread has finished an entry. */
 import { afterEach, expect, test, vi } from 'vitest';
-import { processPlatform } from '../../../src/cluster/shard/platform.js';
-import { type Argument, native } from '../../../src/native/addon.js';
-import { wakeUpSocket } from '../../../src/native/wake-up-socket.js';
-import { TestPeer } from '../test-peer.js';
+import { processPlatform } from '../../../src/cluster/shard/platform.ts';
+import { type Argument, native } from '../../../src/native/addon.ts';
+import { wakeUpSocket } from '../../../src/native/wake-up-socket.ts';
+import { TestPeer } from '../test-peer.ts';
 
 const LONG_SCRIPT = ['EVAL', 'for i = 1, 10000000 do end return redis.call("INCR", "n")', 0];
 

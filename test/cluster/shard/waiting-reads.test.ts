@@ -1,8 +1,8 @@
 /** A leaseholder waits for its own entries instead of asking the leader (rule F8). The test plays the leader. */
 import { expect, test, vi } from 'vitest';
-import { HoldfastError } from '../../../src/base/errors.js';
-import { encodePayload } from '../../support/payloads.js';
-import { ENVELOPE, TestPeer, timeAt } from '../test-peer.js';
+import { HoldfastError } from '../../../src/base/errors.ts';
+import { encodePayload } from '../../support/payloads.ts';
+import { ENVELOPE, TestPeer, timeAt } from '../test-peer.ts';
 
 const LEASE_MS = 90;
 const PAYLOAD = encodePayload(1, timeAt(), [0, 0], []);

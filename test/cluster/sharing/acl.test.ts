@@ -5,10 +5,10 @@ import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { PeerEngine } from '../../../dist/cluster/app/peer-engine.js';
-import { consoleOf, itemsUntil } from '../../console/support.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
-import { SOON, Workers } from './workers.js';
+import { consoleOf, itemsUntil } from '../../console/support.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
+import { SOON, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

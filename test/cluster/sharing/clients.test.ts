@@ -3,9 +3,9 @@ import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { IS_LONG } from '../../support/effort.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { firstShard, SOON, threeMembers, Workers } from './workers.js';
+import { IS_LONG } from '../../support/effort.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { firstShard, SOON, threeMembers, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import type { ReadCounts } from '../../../src/native/addon-read-lease.js';
-import { has, UNSHARE, underFilter } from '../../support/capabilities.js';
-import { freePeers } from '../../support/cluster.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { expectEachWriteOnce, firstShard, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
+import type { ReadCounts } from '../../../src/native/addon-read-lease.ts';
+import { has, UNSHARE, underFilter } from '../../support/capabilities.ts';
+import { freePeers } from '../../support/cluster.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { expectEachWriteOnce, firstShard, SOON, startWriting, untilAllWrite, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

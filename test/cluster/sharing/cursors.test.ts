@@ -1,7 +1,7 @@
 /** An API that returns a cursor gets it back in any process. Peers within one test process would share their seeds. */
 import { expect, test, vi } from 'vitest';
-import type { PeerProcess } from '../../support/processes.js';
-import { Workers, writeUntilSnapshot } from './workers.js';
+import type { PeerProcess } from '../../support/processes.ts';
+import { Workers, writeUntilSnapshot } from './workers.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

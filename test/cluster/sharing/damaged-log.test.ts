@@ -8,11 +8,11 @@ import { describe, expect, test, vi } from 'vitest';
 import { readRescue } from '../../../dist/cluster/damage/rescue-file.js';
 import { readIdentity } from '../../../dist/disk/identity.js';
 import { LogFile } from '../../../dist/disk/log-file.js';
-import { run } from '../../cli/run-cli.js';
-import { HARMS, segmentsIn } from '../../disk/harms.js';
-import { variants } from '../../support/effort.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { firstShard, SOON, threeMembers, Workers } from './workers.js';
+import { run } from '../../cli/run-cli.ts';
+import { HARMS, segmentsIn } from '../../disk/harms.ts';
+import { variants } from '../../support/effort.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { firstShard, SOON, threeMembers, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

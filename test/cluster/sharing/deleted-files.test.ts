@@ -10,9 +10,9 @@ import { processDirectories } from '../../../dist/cluster/sharing/directory-acce
 import { DirectoryLock } from '../../../dist/disk/directory-lock.js';
 import { readBootstrap } from '../../../dist/disk/identity.js';
 import { LogFile } from '../../../dist/disk/log-file.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

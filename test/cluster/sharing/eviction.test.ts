@@ -4,8 +4,8 @@ import type { OpenOptions } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { frameHeaderBytes } from '../../../dist/net/codec/frame.js';
 import { decodeHints, encodeHints } from '../../../dist/net/codec/hint-codec.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { firstShard, SOON, threeMembers, Workers } from './workers.js';
+import type { PeerProcess } from '../../support/processes.ts';
+import { firstShard, SOON, threeMembers, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import { has } from '../../support/capabilities.js';
-import { variants } from '../../support/effort.js';
-import { freePort } from '../../support/ports.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { SmallDisk } from '../../support/small-disk.js';
-import { SOON, threeMembers, Workers } from './workers.js';
+import { has } from '../../support/capabilities.ts';
+import { variants } from '../../support/effort.ts';
+import { freePort } from '../../support/ports.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { SmallDisk } from '../../support/small-disk.ts';
+import { SOON, threeMembers, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -2,10 +2,10 @@
 
 import { type OpenOptions, open, type StoreStatus } from 'holdfast';
 import { expect, test, vi } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from './workers.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { expectEachWriteOnce, SOON, startWriting, untilAllWrite, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -2,9 +2,9 @@
 import { open, type Store } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { Identity } from '../../../dist/disk/identity.js';
-import { TestCluster } from '../../support/cluster.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { firstShard, SOON, Workers } from './workers.js';
+import { TestCluster } from '../../support/cluster.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { firstShard, SOON, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -4,14 +4,14 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
-import { attempt } from '../../../src/base/bugs.js';
-import { LIMITS } from '../../../src/raft/limits.js';
-import { has } from '../../support/capabilities.js';
-import { freePeers } from '../../support/cluster.js';
-import { IS_LONG, variants } from '../../support/effort.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { CountingWorkers, FEW_TIMERS } from './wake-ups.js';
-import { expectEachWriteOnce, SOON, startWriting, untilAllWrite } from './workers.js';
+import { attempt } from '../../../src/base/bugs.ts';
+import { LIMITS } from '../../../src/raft/limits.ts';
+import { has } from '../../support/capabilities.ts';
+import { freePeers } from '../../support/cluster.ts';
+import { IS_LONG, variants } from '../../support/effort.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { CountingWorkers, FEW_TIMERS } from './wake-ups.ts';
+import { expectEachWriteOnce, SOON, startWriting, untilAllWrite } from './workers.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { RawClient } from '../../resp-server/raw-client.js';
-import { has } from '../../support/capabilities.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { kill, startProgram } from '../../support/program.js';
-import { CountingWorkers, FEW_TIMERS } from './wake-ups.js';
-import { firstShard, SOON, Workers } from './workers.js';
+import { RawClient } from '../../resp-server/raw-client.ts';
+import { has } from '../../support/capabilities.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { kill, startProgram } from '../../support/program.ts';
+import { CountingWorkers, FEW_TIMERS } from './wake-ups.ts';
+import { firstShard, SOON, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

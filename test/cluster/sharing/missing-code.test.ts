@@ -2,10 +2,10 @@
 import { cpSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { freeAddress, temporaryDirectory } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
-import { PeerProcess } from '../../support/processes.js';
-import { SOON } from './workers.js';
+import { freeAddress, temporaryDirectory } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { PeerProcess } from '../../support/processes.ts';
+import { SOON } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

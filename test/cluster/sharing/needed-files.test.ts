@@ -18,12 +18,12 @@ import { readBootstrap, shardDirectory } from '../../../dist/disk/identity.js';
 import { LogFile } from '../../../dist/disk/log-file.js';
 import { NEEDED_FILES, type NeededFile, namePattern } from '../../../dist/disk/needed-files.js';
 import { snapshotPath } from '../../../dist/disk/snapshot-files.js';
-import { run } from '../../cli/run-cli.js';
-import { HARMS } from '../../disk/harms.js';
-import { freePeers } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { firstShard, ONE_SNAPSHOT, SOON, Workers } from './workers.js';
+import { run } from '../../cli/run-cli.ts';
+import { HARMS } from '../../disk/harms.ts';
+import { freePeers } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { firstShard, ONE_SNAPSHOT, SOON, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
-import { SOON, Workers } from './workers.js';
+import { SOON, Workers } from './workers.ts';
 
 test.each([false, true])(
   'a process joins a promoted one, which needs a snapshot only for a damaged log (%s)',

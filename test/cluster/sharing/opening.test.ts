@@ -20,10 +20,10 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { storedToken } from '../../../dist/console/token.js';
 import { DirectoryLock } from '../../../dist/disk/directory-lock.js';
 import { readBootstrap } from '../../../dist/disk/identity.js';
-import { has, underFilter } from '../../support/capabilities.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { SmallDisk } from '../../support/small-disk.js';
-import { SOON, threeMembers, Workers } from './workers.js';
+import { has, underFilter } from '../../support/capabilities.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { SmallDisk } from '../../support/small-disk.ts';
+import { SOON, threeMembers, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

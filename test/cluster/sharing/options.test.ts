@@ -11,10 +11,10 @@ import { Presence } from '../../../dist/cluster/sharing/presence.js';
 import { checkOpenOptions } from '../../../dist/options/open.js';
 import { shouldReplace } from '../../../dist/options/store-options.js';
 import { OPTIONS } from '../../../dist/options/table.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { expectEachWriteOnce, SOON, startWriting, threeMembers, untilAllWrite, Workers } from './workers.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { expectEachWriteOnce, SOON, startWriting, threeMembers, untilAllWrite, Workers } from './workers.ts';
 
 // The lock handover test starts six processes, and restarts the application twice while two workers write constantly.
 // That can take minutes if the CPUs are busy.

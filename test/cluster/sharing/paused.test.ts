@@ -1,9 +1,9 @@
 /** A paused process delivers every message afterwards (rule S5), or tells its subscribers that it cannot (rule S13). */
 import { describe, expect, test, vi } from 'vitest';
-import { RawClient } from '../../resp-server/raw-client.js';
-import { IS_LONG } from '../../support/effort.js';
-import type { PeerProcess } from '../../support/processes.js';
-import { firstShard, SOON, threeMembers, Workers, writeUntilSnapshot } from './workers.js';
+import { RawClient } from '../../resp-server/raw-client.ts';
+import { IS_LONG } from '../../support/effort.ts';
+import type { PeerProcess } from '../../support/processes.ts';
+import { firstShard, SOON, threeMembers, Workers, writeUntilSnapshot } from './workers.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

@@ -6,11 +6,11 @@ import { setImmediate } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { limits } from '../../../dist/base/limits.js';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import { freePort } from '../../support/ports.js';
-import { assertNothingLost, type HammerResult, type PeerProcess } from '../../support/processes.js';
-import { archived } from '../archive/support.js';
+import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import { freePort } from '../../support/ports.ts';
+import { assertNothingLost, type HammerResult, type PeerProcess } from '../../support/processes.ts';
+import { archived } from '../archive/support.ts';
 import {
   expectEachWriteOnce,
   firstShard,
@@ -19,7 +19,7 @@ import {
   threeMembers,
   untilAllWrite,
   Workers,
-} from './workers.js';
+} from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 test('production warns of a new store and of an archive under a relative path', {
   timeout: 60_000,

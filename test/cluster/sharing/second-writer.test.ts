@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { buildFaultLibrary } from '../../chaos/machines.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { SOON, Workers } from './workers.js';
+import { buildFaultLibrary } from '../../chaos/machines.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { SOON, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -1,8 +1,8 @@
 /** `PUBLISH` and `PUBSUB` while the directory lock changes hands (rule W8). */
 
 import { expect, test, vi } from 'vitest';
-import type { PeerProcess } from '../../support/processes.js';
-import { SOON, threeMembers, Workers } from './workers.js';
+import type { PeerProcess } from '../../support/processes.ts';
+import { SOON, threeMembers, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

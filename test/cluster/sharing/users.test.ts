@@ -20,12 +20,12 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { names } from '../../../dist/cluster/archive/layout.js';
 import { grantIdOf } from '../../../dist/cluster/archive/one-writer.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
-import { has, underFilter } from '../../support/capabilities.js';
-import { copyAddon } from '../../support/cargo.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { PeerProcess } from '../../support/processes.js';
-import { forge, TIMELINE } from '../archive/forged.js';
-import { SOON } from './workers.js';
+import { has, underFilter } from '../../support/capabilities.ts';
+import { copyAddon } from '../../support/cargo.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { PeerProcess } from '../../support/processes.ts';
+import { forge, TIMELINE } from '../archive/forged.ts';
+import { SOON } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -7,10 +7,10 @@ import { formatPrometheus, open, type StoreStatus } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SharedPort } from '../../../dist/console/shared-port.js';
-import { run } from '../../cli/run-cli.js';
-import { Client, consoleOf } from '../../console/support.js';
-import { freeAddress } from '../../support/cluster.js';
-import { SOON, threeMembers, Workers } from './workers.js';
+import { run } from '../../cli/run-cli.ts';
+import { Client, consoleOf } from '../../console/support.ts';
+import { freeAddress } from '../../support/cluster.ts';
+import { SOON, threeMembers, Workers } from './workers.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -2,8 +2,8 @@
 import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, vi } from 'vitest';
-import type { PeerProcess } from '../../support/processes.js';
-import { SOON, Workers } from './workers.js';
+import type { PeerProcess } from '../../support/processes.ts';
+import { SOON, Workers } from './workers.ts';
 
 const PRELOAD = join(import.meta.dirname, 'count-wake-ups.cjs');
 const WRITES = 20;

@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { OpenOptions, StoreStatus } from 'holdfast';
 import { expect, vi } from 'vitest';
-import { buildFaultLibrary } from '../../chaos/machines.js';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { assertEachWriteOnce, type HammerResult, PeerProcess } from '../../support/processes.js';
+import { buildFaultLibrary } from '../../chaos/machines.ts';
+import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { assertEachWriteOnce, type HammerResult, PeerProcess } from '../../support/processes.ts';
 
 export const SOON = { timeout: 15_000, interval: 10 } as const;
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { processClock } from '../../../src/cluster/clock.js';
-import { ApplyPause } from '../../../src/cluster/snapshot/apply-pause.js';
+import { processClock } from '../../../src/cluster/clock.ts';
+import { ApplyPause } from '../../../src/cluster/snapshot/apply-pause.ts';
 
 /** Returns the second in which a snapshot begins, if the incomplete requests have the size `mebibytesAt` in each second. */
 function beginning(mebibytesAt: (second: number) => number): number {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { listSnapshots } from '../../../dist/disk/snapshot-files.js';
-import { ONE_SNAPSHOT, SOON, Workers } from '../sharing/workers.js';
+import { ONE_SNAPSHOT, SOON, Workers } from '../sharing/workers.ts';
 
 const OPTIONS = { snapshotLogBytes: ONE_SNAPSHOT.logBytes };
 const LONG = { timeout: 60_000 };

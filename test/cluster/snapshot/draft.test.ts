@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { deferred } from '../../../src/base/wait.js';
-import { processClock } from '../../../src/cluster/clock.js';
-import { type SnapshotIo, systemIo } from '../../../src/cluster/shard/platform.js';
-import { StateMachine } from '../../../src/cluster/shard/state-machine.js';
-import { createDraft } from '../../../src/cluster/snapshot/draft.js';
-import { SnapshotStore } from '../../../src/cluster/snapshot/snapshot-store.js';
+import { deferred } from '../../../src/base/wait.ts';
+import { processClock } from '../../../src/cluster/clock.ts';
+import { type SnapshotIo, systemIo } from '../../../src/cluster/shard/platform.ts';
+import { StateMachine } from '../../../src/cluster/shard/state-machine.ts';
+import { createDraft } from '../../../src/cluster/snapshot/draft.ts';
+import { SnapshotStore } from '../../../src/cluster/snapshot/snapshot-store.ts';
 
 const MEBIBYTE = Buffer.alloc(1024 * 1024);
 const OFFER = { transfer: 1, from: 2, term: 1, entryId: { index: 1, term: 1 }, sizeBytes: 1 };

@@ -2,8 +2,8 @@
 import { open, type Store } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { indexBeforeWork } from '../../../dist/cluster/snapshot/replay-cost.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { until } from '../../support/until.js';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { until } from '../../support/until.ts';
 
 // Each snapshot needs seconds of CPU time on every peer, which takes much longer on a busy machine.
 vi.setConfig({ testTimeout: 90_000 });

@@ -16,7 +16,7 @@ import { FrameKind, frameHeaderBytes } from '../../../dist/net/codec/frame.js';
 import { decodeSnapshotChunk } from '../../../dist/net/codec/snapshot-codec.js';
 import type { Departure } from '../../../dist/raft/configuration.js';
 import { takeSnapshot } from '../../../dist/rdb/index.js';
-import { TestClock } from '../test-clock.js';
+import { TestClock } from '../test-clock.ts';
 
 const MIB = 1024 * 1024;
 const LEADER = 1;

@@ -5,18 +5,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { storeClosed } from '../../../src/base/errors.js';
-import { processClock } from '../../../src/cluster/clock.js';
-import type { Fault } from '../../../src/cluster/protocol.js';
-import { systemIo } from '../../../src/cluster/shard/platform.js';
-import { LogBudget } from '../../../src/cluster/snapshot/log-budget.js';
-import { OutgoingTransfer } from '../../../src/cluster/snapshot/outgoing-transfer.js';
-import type { SnapshotsDeps } from '../../../src/cluster/snapshot/snapshot-deps.js';
-import { SnapshotStore } from '../../../src/cluster/snapshot/snapshot-store.js';
-import { Snapshots } from '../../../src/cluster/snapshot/snapshots.js';
-import { movedError } from '../../../src/disk/durable-file.js';
-import { SnapshotFiles } from '../../../src/disk/snapshot-files.js';
-import { FrameKind, frameHeaderBytes } from '../../../src/net/codec/frame.js';
+import { storeClosed } from '../../../src/base/errors.ts';
+import { processClock } from '../../../src/cluster/clock.ts';
+import type { Fault } from '../../../src/cluster/protocol.ts';
+import { systemIo } from '../../../src/cluster/shard/platform.ts';
+import { LogBudget } from '../../../src/cluster/snapshot/log-budget.ts';
+import { OutgoingTransfer } from '../../../src/cluster/snapshot/outgoing-transfer.ts';
+import type { SnapshotsDeps } from '../../../src/cluster/snapshot/snapshot-deps.ts';
+import { SnapshotStore } from '../../../src/cluster/snapshot/snapshot-store.ts';
+import { Snapshots } from '../../../src/cluster/snapshot/snapshots.ts';
+import { movedError } from '../../../src/disk/durable-file.ts';
+import { SnapshotFiles } from '../../../src/disk/snapshot-files.ts';
+import { FrameKind, frameHeaderBytes } from '../../../src/net/codec/frame.ts';
 import {
   decodeSnapshotAck,
   decodeSnapshotChunk,
@@ -25,11 +25,11 @@ import {
   encodeSnapshotChunk,
   encodeSnapshotOffer,
   type SnapshotAck,
-} from '../../../src/net/codec/snapshot-codec.js';
-import type { EntryId } from '../../../src/raft/types.js';
-import { openLog } from '../../disk/directories.js';
-import { entry, vote } from '../../disk/records.js';
-import { until } from '../../net/links.js';
+} from '../../../src/net/codec/snapshot-codec.ts';
+import type { EntryId } from '../../../src/raft/types.ts';
+import { openLog } from '../../disk/directories.ts';
+import { entry, vote } from '../../disk/records.ts';
+import { until } from '../../net/links.ts';
 
 const time = { groupMs: 0, wallMs: 0, trustedMs: 0, addedMs: 0, outagePending: false };
 const bodyOf = (frame: Uint8Array): Buffer => Buffer.from(frame).subarray(frameHeaderBytes);

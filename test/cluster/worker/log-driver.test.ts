@@ -1,8 +1,8 @@
 /** How the driver shares the worker with logs that never run out of work, as in a long replay (rule G4). */
 import { expect, test } from 'vitest';
-import { processClock } from '../../../src/cluster/clock.js';
-import { LogDriver } from '../../../src/cluster/worker/log-driver.js';
-import { native } from '../../../src/native/addon.js';
+import { processClock } from '../../../src/cluster/clock.ts';
+import { LogDriver } from '../../../src/cluster/worker/log-driver.ts';
+import { native } from '../../../src/native/addon.ts';
 
 test('busy logs yield, and only briefly delay the work that follows the requests', () => {
   let nowMs = 0;

@@ -1,15 +1,15 @@
 /** How a worker starts its shards, batches their frames, and refuses malformed frames. */
 
 import { describe, expect, test, vi } from 'vitest';
-import { decodeText } from '../../../src/cluster/app/client.js';
-import { type Clock, processClock } from '../../../src/cluster/clock.js';
-import { decodeOutcomes, encodePiece } from '../../../src/cluster/partial/worker/non-host-frames.js';
-import type { ShardDriver } from '../../../src/cluster/shard/shard-driver.js';
-import { encodeFrame, FrameKind, frameHeaderBytes } from '../../../src/net/codec/frame.js';
-import { InvariantError } from '../../../src/raft/invariant.js';
-import { TIMERS } from '../../../src/raft/limits.js';
-import type { Entry } from '../../../src/raft/types.js';
-import { encodeFullMessage, type FullMessage } from '../../support/log-messages.js';
+import { decodeText } from '../../../src/cluster/app/client.ts';
+import { type Clock, processClock } from '../../../src/cluster/clock.ts';
+import { decodeOutcomes, encodePiece } from '../../../src/cluster/partial/worker/non-host-frames.ts';
+import type { ShardDriver } from '../../../src/cluster/shard/shard-driver.ts';
+import { encodeFrame, FrameKind, frameHeaderBytes } from '../../../src/net/codec/frame.ts';
+import { InvariantError } from '../../../src/raft/invariant.ts';
+import { TIMERS } from '../../../src/raft/limits.ts';
+import type { Entry } from '../../../src/raft/types.ts';
+import { encodeFullMessage, type FullMessage } from '../../support/log-messages.ts';
 import {
   encodeBatch,
   encodeControl,
@@ -17,8 +17,8 @@ import {
   encodePayload,
   encodeProposal,
   encodeTime,
-} from '../../support/payloads.js';
-import { TestPeer, timeAt } from '../test-peer.js';
+} from '../../support/payloads.ts';
+import { TestPeer, timeAt } from '../test-peer.ts';
 
 const WAIT = { timeout: 10_000 };
 

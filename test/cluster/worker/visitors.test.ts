@@ -9,9 +9,9 @@ import { encodeJson } from '../../../dist/net/codec/json-body.js';
 import { type Hello, zeroId } from '../../../dist/net/handshake.js';
 import { connectClient } from '../../../dist/net/status-client.js';
 import { checkOpenOptions } from '../../../dist/options/open.js';
-import { helloOf } from '../../net/hello.js';
-import { makePeer, until } from '../../net/links.js';
-import { freeAddress } from '../../support/cluster.js';
+import { helloOf } from '../../net/hello.ts';
+import { makePeer, until } from '../../net/links.ts';
+import { freeAddress } from '../../support/cluster.ts';
 
 const address = await freeAddress();
 const problems: string[] = [];

@@ -5,7 +5,7 @@ import { Keyspace } from 'holdfast';
 import { expect, test } from 'vitest';
 import { type NativeHandle, native } from '../../../dist/native/addon.js';
 import { listed, recorded, scored } from '../../../dist/native/elements.js';
-import { SeededRandom } from '../../support/random.js';
+import { SeededRandom } from '../../support/random.ts';
 
 const REQUESTS = 10_000;
 /** Functions of a handle that are not one command. */

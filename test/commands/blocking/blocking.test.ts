@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads';
 import { type HoldfastError, Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { native } from '../../../dist/native/addon.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 const script = new URL('../../support/workers/waiter.mjs', import.meta.url);
 const run = promisify(execFile);

@@ -3,9 +3,9 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { pushOf } from '../../../dist/commands/blocking/pushes.js';
 import { factOf } from '../../../dist/commands/facts.js';
 import { native } from '../../../dist/native/addon.js';
-import { FAMILIES } from '../../differential/families/index.js';
-import { Generator } from '../../differential/generate.js';
-import { SeededRandom } from '../../support/random.js';
+import { FAMILIES } from '../../differential/families/index.ts';
+import { Generator } from '../../differential/generate.ts';
+import { SeededRandom } from '../../support/random.ts';
 
 const REQUESTS = 12_000;
 const LENGTH: Readonly<Record<string, string>> = { list: 'LLEN', zset: 'ZCARD' };

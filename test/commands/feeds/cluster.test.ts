@@ -3,9 +3,9 @@ import fc from 'fast-check';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { decodeCounts } from '../../../dist/cluster/worker/subscriber-counts.js';
-import { RawClient } from '../../resp-server/raw-client.js';
-import { TestCluster } from '../../support/cluster.js';
-import { lightClient, PATIENT, take } from './support.js';
+import { RawClient } from '../../resp-server/raw-client.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { lightClient, PATIENT, take } from './support.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 

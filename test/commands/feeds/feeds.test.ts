@@ -5,9 +5,9 @@ import { Worker } from 'node:worker_threads';
 import fc from 'fast-check';
 import { Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { RawClient } from '../../resp-server/raw-client.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { lightClient, PATIENT, take } from './support.js';
+import { RawClient } from '../../resp-server/raw-client.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { lightClient, PATIENT, take } from './support.ts';
 
 const MEBIBYTE = Buffer.alloc(1 << 20, 'x');
 const LOST = { name: 'HoldfastError', code: 'POSITION_LOST' };

@@ -2,12 +2,12 @@
 import { Keyspace, open } from 'holdfast';
 import { Redis as Client } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { FAMILIES } from '../../differential/families/index.js';
-import { REDIS_8_FAMILIES } from '../../differential/families/redis-8.js';
-import { Generator } from '../../differential/generate.js';
-import { SeededRandom } from '../../support/random.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { PATIENT, transcript } from './support.js';
+import { FAMILIES } from '../../differential/families/index.ts';
+import { REDIS_8_FAMILIES } from '../../differential/families/redis-8.ts';
+import { Generator } from '../../differential/generate.ts';
+import { SeededRandom } from '../../support/random.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { PATIENT, transcript } from './support.ts';
 
 const SUBSCRIPTIONS = [
   ...['a UNSUBSCRIBE; PUNSUBSCRIBE x; SUBSCRIBE', 'a SUBSCRIBE one two one; PSUBSCRIBE o*; SSUBSCRIBE one'],

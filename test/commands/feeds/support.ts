@@ -1,6 +1,6 @@
 /** Helpers for the tests of messages and changes. */
 import { type OpenOptions, open, type Store } from 'holdfast';
-import { type Address, RawClient } from '../../resp-server/raw-client.js';
+import { type Address, RawClient } from '../../resp-server/raw-client.ts';
 
 /** For `expect.poll` on a busy machine. */
 export const PATIENT = { timeout: 15_000, interval: 10 };

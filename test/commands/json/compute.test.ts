@@ -2,11 +2,11 @@
 
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
-import { sendSignal } from '../../support/processes.js';
-import { kill, startProgram } from '../../support/program.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
+import { TestCluster } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { sendSignal } from '../../support/processes.ts';
+import { kill, startProgram } from '../../support/program.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
 
 const PATIENT = { timeout: 20_000, interval: 5 };
 

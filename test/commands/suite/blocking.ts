@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { failure, misuse, type Open, useSubject, wrong } from './subject.js';
+import { failure, misuse, type Open, useSubject, wrong } from './subject.ts';
 
 /** For what must not happen: long enough that it would have. */
 const QUIET_MS = 30;

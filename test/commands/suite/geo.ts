@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { failure, misuse, type Open, useSubject, wrong } from './subject.js';
+import { failure, misuse, type Open, useSubject, wrong } from './subject.ts';
 
 const PALERMO = { member: 'Palermo', longitude: 13.361389, latitude: 38.115556 };
 const CATANIA = { member: 'Catania', longitude: 15.087269, latitude: 37.502669 };

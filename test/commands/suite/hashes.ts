@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { about, failure, GONE_WITHIN_MS, misuse, type Open, useSubject, wrong } from './subject.js';
+import { about, failure, GONE_WITHIN_MS, misuse, type Open, useSubject, wrong } from './subject.ts';
 
 export function describeHashes(open: Open): void {
   describe('hashes', () => {

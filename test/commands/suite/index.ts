@@ -1,21 +1,21 @@
-import { describeBitmaps } from './bitmaps.js';
-import { describeCalls } from './calls.js';
-import { describeConditionalWrites } from './conditional.js';
-import { describeGeo } from './geo.js';
-import { describeHashes } from './hashes.js';
-import { describeHyperloglogs } from './hyperloglogs.js';
-import { describeKeys } from './keys.js';
-import { describeLists } from './lists.js';
-import { describeRedis8 } from './redis-8.js';
-import { describeScripts } from './scripts.js';
-import { describeSets } from './sets.js';
-import { describeSortedSetAlgebra } from './sorted-set-algebra.js';
-import { describeSortedSets } from './sorted-sets.js';
-import { describeSorting } from './sorting.js';
-import { describeStreams } from './streams.js';
-import { describeStrings } from './strings.js';
-import { type Open, sharedSubject } from './subject.js';
-import { describeTransactions } from './transactions.js';
+import { describeBitmaps } from './bitmaps.ts';
+import { describeCalls } from './calls.ts';
+import { describeConditionalWrites } from './conditional.ts';
+import { describeGeo } from './geo.ts';
+import { describeHashes } from './hashes.ts';
+import { describeHyperloglogs } from './hyperloglogs.ts';
+import { describeKeys } from './keys.ts';
+import { describeLists } from './lists.ts';
+import { describeRedis8 } from './redis-8.ts';
+import { describeScripts } from './scripts.ts';
+import { describeSets } from './sets.ts';
+import { describeSortedSetAlgebra } from './sorted-set-algebra.ts';
+import { describeSortedSets } from './sorted-sets.ts';
+import { describeSorting } from './sorting.ts';
+import { describeStreams } from './streams.ts';
+import { describeStrings } from './strings.ts';
+import { type Open, sharedSubject } from './subject.ts';
+import { describeTransactions } from './transactions.ts';
 
 /** Every suite of the client API, on one subject: each test begins with `flushall`. */
 export function describeCommands(openOnce: Open): void {

@@ -1,6 +1,6 @@
 /** The methods for the commands of Redis 8. `test/differential/families/redis-8.ts` compares their details with Redis. */
 import { describe, expect, test } from 'vitest';
-import { about, failure, misuse, type Open, type Surface, useSubject, wrong } from './subject.js';
+import { about, failure, misuse, type Open, type Surface, useSubject, wrong } from './subject.ts';
 
 function describeStrings(open: Open): void {
   const on = useSubject(open);

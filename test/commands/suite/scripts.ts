@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { failure, misuse, type Open, useSubject, wrong } from './subject.js';
+import { failure, misuse, type Open, useSubject, wrong } from './subject.ts';
 
 const ADD = "return redis.call('INCRBY', KEYS[1], ARGV[1])";
 const GET = "return redis.call('GET', KEYS[1])";

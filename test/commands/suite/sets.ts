@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { failure, misuse, type Open, useSubject, wrong } from './subject.js';
+import { failure, misuse, type Open, useSubject, wrong } from './subject.ts';
 
 const sorted = (items: string[]): string[] => [...items].sort();
 

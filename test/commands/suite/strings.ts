@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { about, failure, misuse, type Open, useSubject, wrong } from './subject.js';
+import { about, failure, misuse, type Open, useSubject, wrong } from './subject.ts';
 
 export function describeStrings(open: Open): void {
   describe('strings', () => {

@@ -1,6 +1,6 @@
 import { TransactionError } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { failure, misuse, type Open, useSubject, wrong } from './subject.js';
+import { failure, misuse, type Open, useSubject, wrong } from './subject.ts';
 
 export function describeTransactions(open: Open): void {
   describe('transactions', () => {

@@ -7,10 +7,10 @@ import { consoleHandler, type ServeConsoleOptions, serveConsole } from 'holdfast
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { TOKEN_HEADER } from '../../../dist/console/protocol.js';
-import { freePort } from '../../support/ports.js';
-import { button, goTo, openKey, region, runCommand, shows, treeRow, WIDE } from './browser.js';
-import { fillHostile, HOSTILE } from './shop.js';
-import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.js';
+import { freePort } from '../../support/ports.ts';
+import { button, goTo, openKey, region, runCommand, shows, treeRow, WIDE } from './browser.ts';
+import { fillHostile, HOSTILE } from './shop.ts';
+import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.ts';
 
 const TOKEN = 'a-token-that-has-leaked';
 const DELETE = JSON.stringify({ db: 0, key: 'secret', action: 'delete' });

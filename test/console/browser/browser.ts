@@ -1,6 +1,6 @@
 /** Starts Chromium, and the steps that tests and screenshots have in common. */
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
-import { chromiumPath } from '../../support/chromium.js';
+import { chromiumPath } from '../../support/chromium.ts';
 
 /** Each step waits for its condition, so this limit matters only for a step that fails. */
 export const STEP_MS = Number(process.env.HOLDFAST_TEST_STEP_MS ?? 60_000);

@@ -5,13 +5,13 @@ import { open } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
 import type { Page } from 'playwright-core';
 import { describe, expect, test, vi } from 'vitest';
-import { Workers } from '../../cluster/sharing/workers.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG } from '../../support/effort.js';
-import { saveEmptyRdb } from '../support.js';
-import { button, goTo, region, shows } from './browser.js';
-import { NAMES, ServedPeers, startLiveDemo } from './peers.js';
-import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.js';
+import { Workers } from '../../cluster/sharing/workers.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG } from '../../support/effort.ts';
+import { saveEmptyRdb } from '../support.ts';
+import { button, goTo, region, shows } from './browser.ts';
+import { NAMES, ServedPeers, startLiveDemo } from './peers.ts';
+import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.ts';
 
 const isInState = (page: Page, state: string) => shows(region(page, 'Health'), new RegExp(`^${state}`));
 

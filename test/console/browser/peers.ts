@@ -1,10 +1,10 @@
 /** Three processes of `holdfast serve`, each with a console. */
 
 import { join } from 'node:path';
-import { printed, type Running, start, startDemo } from '../../cli/run-cli.js';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
-import { sendSignal } from '../../support/processes.js';
+import { printed, type Running, start, startDemo } from '../../cli/run-cli.ts';
+import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
+import { sendSignal } from '../../support/processes.ts';
 
 export const NAMES = ['a', 'b', 'c'] as const;
 const TOKEN = 'the-token-of-the-first-start';

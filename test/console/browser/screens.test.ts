@@ -4,11 +4,11 @@ import { serveConsole } from 'holdfast/console';
 import { Redis } from 'ioredis';
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { repetitions } from '../../support/effort.js';
-import { freePort } from '../../support/ports.js';
-import { button, goTo, NARROW, openKey, region, runCommand, shows, treeRow } from './browser.js';
-import { fillShop } from './shop.js';
-import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.js';
+import { repetitions } from '../../support/effort.ts';
+import { freePort } from '../../support/ports.ts';
+import { button, goTo, NARROW, openKey, region, runCommand, shows, treeRow } from './browser.ts';
+import { fillShop } from './shop.ts';
+import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.ts';
 
 async function writableConsole(options: OpenOptions = {}) {
   const store = await open(options);

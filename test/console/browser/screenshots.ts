@@ -8,7 +8,7 @@ import { Queue, Worker } from 'bullmq';
 import { open, type Store } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
 import type { Page } from 'playwright-core';
-import { ROOT } from '../../support/markdown.js';
+import { ROOT } from '../../support/markdown.ts';
 import {
   button,
   goTo,
@@ -21,9 +21,9 @@ import {
   shows,
   treeRow,
   WIDE,
-} from './browser.js';
-import { ServedPeers, startLiveDemo } from './peers.js';
-import { fillHostile, fillShop } from './shop.js';
+} from './browser.ts';
+import { ServedPeers, startLiveDemo } from './peers.ts';
+import { fillHostile, fillShop } from './shop.ts';
 
 const [dir = join(ROOT, 'build', 'screenshots'), ...wanted] = process.argv.slice(2);
 

@@ -2,9 +2,9 @@
 import { AxeBuilder } from '@axe-core/playwright';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
-import { chromiumPath } from '../../support/chromium.js';
-import { IS_LONG } from '../../support/effort.js';
-import { launch, STEP_MS, WIDE } from './browser.js';
+import { chromiumPath } from '../../support/chromium.ts';
+import { IS_LONG } from '../../support/effort.ts';
+import { launch, STEP_MS, WIDE } from './browser.ts';
 
 /** The options for a `describe` of tests in the browser. */
 export const IN_BROWSER = { skip: chromiumPath() === undefined, timeout: 4 * STEP_MS };

@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import type { Family } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import type { Family } from './family.ts';
 
 const OFFSETS = ['0', '1', '7', '8', '9', '63', '64', '100', '1000', '-1', '4294967296'];
 const TYPES = ['u1', 'u4', 'u8', 'u63', 'i1', 'i5', 'i8', 'i16', 'i33', 'i64', 'u64', 'i65', 'x8'];

@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import type { Family, Make, Row } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import type { Family, Make, Row } from './family.ts';
 
 /** Seconds: long enough for a timeout in Redis, short enough for many requests. */
 const TIMEOUT = '0.001';

@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import { type Family, isRefusal, nameOf } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import { type Family, isRefusal, nameOf } from './family.ts';
 
 /** One of each type, as redis-server 7.0 dumps it. */
 const PAYLOADS = [

@@ -1,7 +1,7 @@
 /** What a family of commands brings to the comparison with Redis. */
 
-import type { ServerKind } from '../../support/redis.js';
-import type { Vocabulary } from '../vocabulary.js';
+import type { ServerKind } from '../../support/redis.ts';
+import type { Vocabulary } from '../vocabulary.ts';
 
 /** A request in words, the command's name first, in upper case. */
 export type Request = readonly (string | Buffer)[];

@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import type { Family } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import type { Family } from './family.ts';
 
 const field = (w: Vocabulary): string => w.pick('a', 'b', 'c', '1', 'x');
 

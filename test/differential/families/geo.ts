@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import { type Comparable, type Family, nameOf } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import { type Comparable, type Family, nameOf } from './family.ts';
 
 const KEYS = ['geo:1', 'geo:2', 'geo:3'];
 const DISTANCES = 'geo:distances';

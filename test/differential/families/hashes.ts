@@ -1,4 +1,4 @@
-import type { Comparable, Family } from './family.js';
+import type { Comparable, Family } from './family.ts';
 
 /** All fields, or pairs of them and their values, sorted. */
 function sampled(reply: Comparable): Comparable {

@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import { type Comparable, type Family, nameOf } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import { type Comparable, type Family, nameOf } from './family.ts';
 
 /** Enough different elements that a sketch turns dense after some requests. */
 const elements = (w: Vocabulary): (string | Buffer)[] =>

@@ -1,21 +1,21 @@
 /** The families in the comparison with Redis, one line each. */
-import { bitmaps } from './bitmaps.js';
-import { blocking } from './blocking.js';
-import { dumps } from './dumps.js';
-import type { Family } from './family.js';
-import { fieldExpiry } from './field-expiry.js';
-import { geo } from './geo.js';
-import { hashes } from './hashes.js';
-import { hyperloglogs } from './hyperloglogs.js';
-import { keys } from './keys.js';
-import { lexRanges } from './lex-ranges.js';
-import { lists } from './lists.js';
-import { REDIS_8_FAMILIES } from './redis-8.js';
-import { sets } from './sets.js';
-import { sortedSets } from './sorted-sets.js';
-import { sorting } from './sorting.js';
-import { streams } from './streams.js';
-import { strings } from './strings.js';
+import { bitmaps } from './bitmaps.ts';
+import { blocking } from './blocking.ts';
+import { dumps } from './dumps.ts';
+import type { Family } from './family.ts';
+import { fieldExpiry } from './field-expiry.ts';
+import { geo } from './geo.ts';
+import { hashes } from './hashes.ts';
+import { hyperloglogs } from './hyperloglogs.ts';
+import { keys } from './keys.ts';
+import { lexRanges } from './lex-ranges.ts';
+import { lists } from './lists.ts';
+import { REDIS_8_FAMILIES } from './redis-8.ts';
+import { sets } from './sets.ts';
+import { sortedSets } from './sorted-sets.ts';
+import { sorting } from './sorting.ts';
+import { streams } from './streams.ts';
+import { strings } from './strings.ts';
 
 /** The families that every server has. Their order decides what a seed makes. */
 export const FAMILIES: readonly Family[] = [

@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import type { Family } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import type { Family } from './family.ts';
 
 /** Only for absolute times: later or earlier than a relative one depends on the clock. */
 const condition = (w: Vocabulary): string[] => w.maybe(w.pick('NX', 'XX', 'GT', 'LT', 'lt', 'ZZ'));

@@ -1,6 +1,6 @@
-import type { Vocabulary } from '../vocabulary.js';
-import type { Family } from './family.js';
-import { manyMembers, rangeOptions } from './sorted-sets.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import type { Family } from './family.ts';
+import { manyMembers, rangeOptions } from './sorted-sets.ts';
 
 const bound = (w: Vocabulary): string =>
   w.pick('-', '+', `[${w.text()}`, `(${w.text()}`, `[${w.random.below(300)}`, 'bad');

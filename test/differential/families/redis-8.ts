@@ -1,6 +1,6 @@
 /** The commands and options that Redis has added from 8.0 to 8.8. */
-import type { Vocabulary } from '../vocabulary.js';
-import { type Family, nameOf, type Request, sameDoubles } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import { type Family, nameOf, type Request, sameDoubles } from './family.ts';
 
 const servers = ['Redis 8'] as const;
 

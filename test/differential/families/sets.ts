@@ -1,4 +1,4 @@
-import { type Family, nameOf } from './family.js';
+import { type Family, nameOf } from './family.ts';
 
 /** Sets. Random members are asked for all at once, because the two sides draw differently. */
 export const sets: Family = {

@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import { type Family, isRefusal, nameOf } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import { type Family, isRefusal, nameOf } from './family.ts';
 
 const zaddOptions = (w: Vocabulary): string[] =>
   w.random.some(0, 2, () => w.pick('NX', 'XX', 'GT', 'LT', 'CH', 'INCR'));

@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import { type Comparable, type Family, isRefusal, type Make, nameOf, type Request } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import { type Comparable, type Family, isRefusal, type Make, nameOf, type Request } from './family.ts';
 
 const ELEMENTS = ['1', '2', '3', '10', '-7', '0.5', 'a', 'b', 'l', ''];
 

@@ -1,5 +1,5 @@
-import type { Vocabulary } from '../vocabulary.js';
-import { type Comparable, type Family, isRefusal } from './family.js';
+import type { Vocabulary } from '../vocabulary.ts';
+import { type Comparable, type Family, isRefusal } from './family.ts';
 
 const GROUPS = ['g', 'h'];
 const CONSUMERS = ['ann', 'bob'];

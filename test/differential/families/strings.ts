@@ -1,4 +1,4 @@
-import type { Family } from './family.js';
+import type { Family } from './family.ts';
 
 /** Milliseconds that leave 64 bits when the present is added to them, as seconds at once. */
 const FAR = '9223372036854775807';

@@ -1,7 +1,7 @@
 /** Light clients of a cluster. */
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
+import { TestCluster } from '../../support/cluster.ts';
 
 test('each write takes effect exactly once during a rolling restart', async () => {
   await using cluster = await TestCluster.open({ durable: true, resp: { port: 0 } });

@@ -5,8 +5,8 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { join } from 'node:path';
 import { HoldfastError, type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, describe, expect, test } from 'vitest';
-import { failure } from '../../commands/suite/subject.js';
-import { freeAddress, TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { failure } from '../../commands/suite/subject.ts';
+import { freeAddress, TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {

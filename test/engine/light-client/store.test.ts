@@ -3,9 +3,9 @@ import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { failure } from '../../commands/suite/subject.js';
-import { RawClient } from '../../resp-server/raw-client.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { failure } from '../../commands/suite/subject.ts';
+import { RawClient } from '../../resp-server/raw-client.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 const directory = temporaryDirectory();
 const path = join(directory.path, 'app.sock');

@@ -1,13 +1,13 @@
 /** The command suites on redis-server, on a Redis Cluster, and on valkey-server if it is installed. */
 import { open } from 'holdfast';
 import { beforeEach, describe } from 'vitest';
-import { describeBlocking } from '../../commands/suite/blocking.js';
-import { describeCommands } from '../../commands/suite/index.js';
-import { describeRedis8 } from '../../commands/suite/redis-8.js';
-import { type Open, sharedSubject } from '../../commands/suite/subject.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { startRedisCluster } from '../../support/rivals/redis-cluster.js';
-import { IN_A_CLUSTER, ON_EVERY_SERVER, ON_REDIS_7_0, ON_VALKEY } from './skipped.js';
+import { describeBlocking } from '../../commands/suite/blocking.ts';
+import { describeCommands } from '../../commands/suite/index.ts';
+import { describeRedis8 } from '../../commands/suite/redis-8.ts';
+import { type Open, sharedSubject } from '../../commands/suite/subject.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { startRedisCluster } from '../../support/rivals/redis-cluster.ts';
+import { IN_A_CLUSTER, ON_EVERY_SERVER, ON_REDIS_7_0, ON_VALKEY } from './skipped.ts';
 
 const SERVERS = [
   { name: 'Redis', program: 'redis-server', start: () => startRedis(), skipped: ON_REDIS_7_0 },

@@ -4,10 +4,10 @@ import { redisOptions } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { native } from '../../../dist/native/addon.js';
-import { failure } from '../../commands/suite/subject.js';
-import { freePort } from '../../support/ports.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { startRedisCluster } from '../../support/rivals/redis-cluster.js';
+import { failure } from '../../commands/suite/subject.ts';
+import { freePort } from '../../support/ports.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { startRedisCluster } from '../../support/rivals/redis-cluster.ts';
 
 const PATIENT = { timeout: 20_000 };
 const urlOf = (port = 0): string => `redis://127.0.0.1:${port}`;

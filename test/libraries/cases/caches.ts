@@ -7,7 +7,7 @@ import express from 'express';
 import session from 'express-session';
 import { Keyv } from 'keyv';
 import { expect, onTestFinished } from 'vitest';
-import { type Instance, type Library, nodeRedis, serve } from '../library.js';
+import { type Instance, type Library, nodeRedis, serve } from '../library.ts';
 
 declare module 'express-session' {
   interface SessionData {

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { WatchError } from 'redis';
 import { expect } from 'vitest';
-import { has, PYTHONPATH } from '../../support/capabilities.js';
-import { type Library, nodeRedis } from '../library.js';
-import { versionOf } from '../page.js';
+import { has, PYTHONPATH } from '../../support/capabilities.ts';
+import { type Library, nodeRedis } from '../library.ts';
+import { versionOf } from '../page.ts';
 
 const ioredis: Library = {
   name: 'ioredis',

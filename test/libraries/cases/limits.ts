@@ -7,7 +7,7 @@ import { RateLimiterRedis } from 'rate-limiter-flexible';
 import { Mutex, Semaphore } from 'redis-semaphore';
 import Redlock from 'redlock';
 import { expect } from 'vitest';
-import { type Instance, type Library, nodeRedis, serve } from '../library.js';
+import { type Instance, type Library, nodeRedis, serve } from '../library.ts';
 
 const MINUTE_MS = 60_000;
 const ONE_ATTEMPT = { acquireAttemptsLimit: 1, lockTimeout: MINUTE_MS, refreshInterval: 0 };

@@ -7,7 +7,7 @@ import { type PubSubRedisOptions, RedisPubSub } from 'graphql-redis-subscription
 import { Server, type ServerOptions } from 'socket.io';
 import { io } from 'socket.io-client';
 import { expect } from 'vitest';
-import { type Case, closing, type Instance, type Library, nodeRedis, serve } from '../library.js';
+import { type Case, closing, type Instance, type Library, nodeRedis, serve } from '../library.ts';
 
 type AdapterOf = (instance: Instance, name: string) => Promise<ServerOptions['adapter']>;
 

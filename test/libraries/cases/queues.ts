@@ -9,7 +9,7 @@ import Bull from 'bull';
 import { type ConnectionOptions, FlowProducer, type Processor, Queue, QueueEvents, Worker } from 'bullmq';
 import express from 'express';
 import { expect } from 'vitest';
-import { closing, type Instance, type Library, nodeRedis, serve } from '../library.js';
+import { closing, type Instance, type Library, nodeRedis, serve } from '../library.ts';
 
 const DELAY_MS = 100;
 

@@ -6,12 +6,12 @@ import { appendFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { Machines } from '../../chaos/machines.js';
-import { has } from '../../support/capabilities.js';
-import { ROOT } from '../../support/markdown.js';
-import { redisVersion } from '../../support/redis.js';
-import { commandsOf, diffsOf, filesOf, type Guide, WAIT } from '../../system/deploy/guide.js';
-import { DockerProject, NamespaceProject } from './projects.js';
+import { Machines } from '../../chaos/machines.ts';
+import { has } from '../../support/capabilities.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { redisVersion } from '../../support/redis.ts';
+import { commandsOf, diffsOf, filesOf, type Guide, WAIT } from '../../system/deploy/guide.ts';
+import { DockerProject, NamespaceProject } from './projects.ts';
 
 const PAGE = 'start/drop-redis.md';
 const EXAMPLE = join(ROOT, 'examples/compose');

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { sh } from '../../system/kubernetes/host.js';
+import { sh } from '../../system/kubernetes/host.ts';
 
 /** The id of the user `node` in the official images. */
 const NODE_USER = 1000;

@@ -3,13 +3,13 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { parse } from 'yaml';
-import { Machines } from '../../chaos/machines.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { type Running, startProgram } from '../../support/program.js';
-import { Guide, WAIT } from '../../system/deploy/guide.js';
-import { sh } from '../../system/kubernetes/host.js';
-import { signalContainer } from '../../system/kubernetes/kubelet/sandbox.js';
-import { baseImage, build, enter, type Image } from './image.js';
+import { Machines } from '../../chaos/machines.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { type Running, startProgram } from '../../support/program.ts';
+import { Guide, WAIT } from '../../system/deploy/guide.ts';
+import { sh } from '../../system/kubernetes/host.ts';
+import { signalContainer } from '../../system/kubernetes/kubelet/sandbox.ts';
+import { baseImage, build, enter, type Image } from './image.ts';
 
 /** The services, the containers of `docker compose run`, and the reader's terminal. */
 const HOSTS = ['web', 'worker', 'redis', 'run', 'reader'];

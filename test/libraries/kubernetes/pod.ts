@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { IContainer, IProbe } from 'kubernetes-models/v1';
-import { type Running, startProgram } from '../../support/program.js';
+import { type Running, startProgram } from '../../support/program.ts';
 
 /** What a pod gets from its StatefulSet, its image and its cluster. */
 export interface PodSetup {

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { IStatefulSet, IStatefulSetSpec } from 'kubernetes-models/apps/v1';
 import type { IService } from 'kubernetes-models/v1';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { Pod, type PodSetup } from './pod.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { Pod, type PodSetup } from './pod.ts';
 
 const NAMESPACE = 'shop';
 /** A Service sends requests to a pod for this time after its SIGTERM, because the proxies learn of it late. */

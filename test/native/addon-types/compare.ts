@@ -6,7 +6,7 @@
  * possible words of a string, the length of a tuple, and `readonly`. They also cover the raw callbacks, which napi does not know.
  */
 import type * as Generated from '../../../build/addon-types/generated.js';
-import type { Native } from '../../../src/native/addon.js';
+import type { Native } from '../../../src/native/addon.ts';
 
 /** Removes what only the types of `src/native/` can express. napi treats `null` and `undefined` alike. */
 type Widened<T> = T extends null | undefined

@@ -1,8 +1,8 @@
 /** What Redis clients see of the commands inside scripts: in their caches, in `MONITOR` and in statistics. */
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { RawClient } from '../../resp-server/raw-client.js';
-import { TestCluster } from '../../support/cluster.js';
+import { RawClient } from '../../resp-server/raw-client.ts';
+import { TestCluster } from '../../support/cluster.ts';
 
 const READ = "return redis.call('GET', ARGV[1])";
 const invalidation = (key: string) => `>2\r\n$10\r\ninvalidate\r\n*1\r\n$${key.length}\r\n${key}\r\n`;

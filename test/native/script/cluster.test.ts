@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { Keyspace, open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { spendSteps } from './steps.js';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { spendSteps } from './steps.ts';
 
 const INCR = "return redis.call('incr', KEYS[1])";
 const LIBRARY = `#!lua name=counters\nredis.register_function('incr', function(KEYS) ${INCR} end)`;

@@ -7,9 +7,9 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ShardClient } from '../../../dist/cluster/app/client.js';
 import { native } from '../../../dist/native/addon.js';
 import { COMMAND_LIST } from '../../../dist/resp-server/reference/catalog.js';
-import { ask, infoOf } from '../../resp-server/ask.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { spendSteps } from './steps.js';
+import { ask, infoOf } from '../../resp-server/ask.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { spendSteps } from './steps.ts';
 
 /** Opens a store in memory or with a log. Disposing of it also removes its directory. */
 async function openStore(hasLog: boolean, options: OpenOptions = {}) {

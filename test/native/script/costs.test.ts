@@ -5,7 +5,7 @@
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { native } from '../../../dist/native/addon.js';
-import { leaveStepsAfterWrite } from './steps.js';
+import { leaveStepsAfterWrite } from './steps.ts';
 
 /** How many times longer than those of `GET` the steps of a command may take. Uncounted work exceeds 1,000. */
 const RATIO_MAX = 60;

@@ -4,8 +4,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { expect, test } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { leaveStepsAfterWrite } from './steps.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { leaveStepsAfterWrite } from './steps.ts';
 
 test.each([
   'tostring(n)',

@@ -4,9 +4,9 @@ import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { RequestWriter } from '../../../dist/cluster/entry-payload.js';
 import { native } from '../../../dist/native/addon.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.js';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.ts';
 
 const MIB = 1024 * 1024;
 const LIMIT = 16 * MIB;

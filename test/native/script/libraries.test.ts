@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { loadFile } from '../../../dist/rdb/index.js';
-import { startPrimary } from '../../store/upstream/support.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { startPrimary } from '../../store/upstream/support.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 const library = (top: string, body: string, name = 'f'): string =>
   `#!lua name=${name}\n${top} redis.register_function('${name}', function(keys, args) ${body} end)`;

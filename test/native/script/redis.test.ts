@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs';
 import { open } from 'holdfast';
 import { test as anyTest, beforeAll, describe, expect } from 'vitest';
-import { RawClient } from '../../resp-server/raw-client.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
-import { kindOf, redisVersion, SERVERS, startRedis } from '../../support/redis.js';
+import { RawClient } from '../../resp-server/raw-client.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
+import { kindOf, redisVersion, SERVERS, startRedis } from '../../support/redis.ts';
 
 const CASES = readFileSync(new URL('cases.lua', import.meta.url), 'latin1').match(/^[^-\n].*/gm) ?? [];
 const ROUNDS = Number(process.env.HOLDFAST_SCRIPT_ROUNDS ?? repetitions(1, 3));

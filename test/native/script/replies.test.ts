@@ -1,7 +1,7 @@
 /** Replies that depend on the process are the same on all peers, so that scripts can store them. */
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
+import { TestCluster } from '../../support/cluster.ts';
 
 /** Builds values that show their history in their memory or encoding. A peer that loads them from a snapshot has none. */
 const BUILD = `

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
-import { leaveSteps, leaveStepsAfterWrite } from './steps.js';
+import { leaveSteps, leaveStepsAfterWrite } from './steps.ts';
 
 const keyspace = new Keyspace();
 beforeEach(() => keyspace.flushall());

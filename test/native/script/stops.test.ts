@@ -1,8 +1,8 @@
 /** Scripts that reach a limit at the worst moment. Plain Lua then calls `exit`, or skips Rust frames with `longjmp`. */
 import { Keyspace, open } from 'holdfast';
 import { afterAll, describe, expect, test, vi } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { leaveSteps } from './steps.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { leaveSteps } from './steps.ts';
 
 // These scripts run up to their limits, which takes long on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });

@@ -1,7 +1,7 @@
 /** A script controls the amount of some work and memory inside of Lua. The meter has to count all of it. */
 import { Keyspace } from 'holdfast';
 import { afterAll, expect, test, vi } from 'vitest';
-import { leaveSteps, leaveStepsAfterWrite } from './steps.js';
+import { leaveSteps, leaveStepsAfterWrite } from './steps.ts';
 
 // These scripts run up to their limits, which takes long on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });

@@ -5,11 +5,11 @@ import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Acceptor, type AcceptorLimits, startsTls } from '../../../src/net/acceptor.js';
-import { encodeFrame, FrameKind, frameHeaderBytes, noShard } from '../../../src/net/codec/frame.js';
-import { connectTo, socketError } from '../../../src/net/tls.js';
-import { DAY_MS, LOCAL_NAMES, pemOf } from '../../support/certificates.js';
-import { authorities, WITHIN } from './support.js';
+import { Acceptor, type AcceptorLimits, startsTls } from '../../../src/net/acceptor.ts';
+import { encodeFrame, FrameKind, frameHeaderBytes, noShard } from '../../../src/net/codec/frame.ts';
+import { connectTo, socketError } from '../../../src/net/tls.ts';
+import { DAY_MS, LOCAL_NAMES, pemOf } from '../../support/certificates.ts';
+import { authorities, WITHIN } from './support.ts';
 
 const { authority, other } = authorities();
 const pem = pemOf(authority.issue({ names: LOCAL_NAMES }));

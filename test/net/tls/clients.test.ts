@@ -8,9 +8,9 @@ import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { describe, expect, it, vi } from 'vitest';
 import { native } from '../../../dist/native/addon.js';
-import { has } from '../../support/capabilities.js';
-import { DAY_MS, LOCAL_NAMES, mount, pemOf } from '../../support/certificates.js';
-import { authorities, next, WITHIN } from './support.js';
+import { has } from '../../support/capabilities.ts';
+import { DAY_MS, LOCAL_NAMES, mount, pemOf } from '../../support/certificates.ts';
+import { authorities, next, WITHIN } from './support.ts';
 
 const { dir, authority, other } = authorities();
 const server = authority.issue({ names: LOCAL_NAMES, usages: 'serverAuth' });

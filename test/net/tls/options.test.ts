@@ -8,8 +8,8 @@ import { Redis } from 'ioredis';
 import { describe, expect, it } from 'vitest';
 import { checkOpenOptions } from '../../../dist/options/open.js';
 import { checkPeerTls } from '../../../dist/options/tls.js';
-import { Authority, DAY_MS, LOCAL_NAMES, pemOf } from '../../support/certificates.js';
-import { authorities, WITHIN } from './support.js';
+import { Authority, DAY_MS, LOCAL_NAMES, pemOf } from '../../support/certificates.ts';
+import { authorities, WITHIN } from './support.ts';
 
 const { dir, authority, other } = authorities();
 const tls = authority.issue();

@@ -5,12 +5,12 @@ import { open } from 'holdfast';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { deriveKeys } from '../../../dist/net/secret-keys.js';
 import { connectClient } from '../../../dist/net/status-client.js';
-import { run, start } from '../../cli/run-cli.js';
-import { Authority, DAY_MS, type Files, mount, pemOf } from '../../support/certificates.js';
-import { freeAddress, freePeers, TestCluster } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
-import { openProxy } from '../proxies.js';
-import { authorities, next, WITHIN } from './support.js';
+import { run, start } from '../../cli/run-cli.ts';
+import { Authority, DAY_MS, type Files, mount, pemOf } from '../../support/certificates.ts';
+import { freeAddress, freePeers, TestCluster } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
+import { openProxy } from '../proxies.ts';
+import { authorities, next, WITHIN } from './support.ts';
 
 const { dir, authority, other } = authorities();
 const tls = authority.issue();

@@ -1,8 +1,8 @@
 import type { Store, StoreEvents } from 'holdfast';
 import { afterAll, beforeEach } from 'vitest';
-import { has } from '../../support/capabilities.js';
-import { Authority } from '../../support/certificates.js';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { has } from '../../support/capabilities.ts';
+import { Authority } from '../../support/certificates.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 export const WITHIN = { timeout: 90_000 };
 

@@ -30,10 +30,10 @@ import {
   readRdb,
   writeRdb,
 } from '../../../dist/rdb/tools/index.js';
-import { has } from '../../support/capabilities.js';
-import { file, smallFile, stringKey, text } from '../build.js';
-import { brokenFiles, hasForeignFixtures, mayBeValid, OWN_FIXTURES, validFiles } from '../fixtures.js';
-import { Temporary } from '../temporary.js';
+import { has } from '../../support/capabilities.ts';
+import { file, smallFile, stringKey, text } from '../build.ts';
+import { brokenFiles, hasForeignFixtures, mayBeValid, OWN_FIXTURES, validFiles } from '../fixtures.ts';
+import { Temporary } from '../temporary.ts';
 
 afterAll(closePool);
 

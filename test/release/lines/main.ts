@@ -1,7 +1,7 @@
 /** `npx tsx test/release/lines/main.ts [LINE...]`: a short set of tests on the other supported lines of Node.js. */
 import { spawnSync } from 'node:child_process';
-import { ROOT } from '../../support/markdown.js';
-import { LINES, nodeOf } from './lines.js';
+import { ROOT } from '../../support/markdown.ts';
+import { LINES, nodeOf } from './lines.ts';
 
 /** The tests of what differs between the lines: Node-API, worker threads, timers, sockets, TLS and streams. */
 const FILES = [

@@ -7,9 +7,9 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileS
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
-import { installed, Verdaccio } from './verdaccio.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { installed, Verdaccio } from './verdaccio.ts';
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 600_000 });
 

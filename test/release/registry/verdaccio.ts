@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { vi } from 'vitest';
-import { freeAddress } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
-import { nodeOf } from '../lines/lines.js';
+import { freeAddress } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { nodeOf } from '../lines/lines.ts';
 
 /** Returns the path of a file in this folder's own packages. */
 export const installed = (path: string) => join(import.meta.dirname, 'node_modules', path);

@@ -5,9 +5,9 @@ import { cpSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } 
 import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { freePort } from '../../support/ports.js';
-import { until } from '../../support/until.js';
-import { Guide, type Terminal } from '../../system/deploy/guide.js';
+import { freePort } from '../../support/ports.ts';
+import { until } from '../../support/until.ts';
+import { Guide, type Terminal } from '../../system/deploy/guide.ts';
 
 const WORKERS = 4;
 /** While this file exists, `store.mjs` gives starting workers priority for the directory lock. */

@@ -2,14 +2,14 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Command } from 'commander';
-import { wholeNumber } from '../../../src/cli/common/arguments.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
-import { hasS3, S3_ENV, S3_MISSING, S3Server } from '../../support/s3.js';
-import { stopOnSignals, tarballOf } from '../upgrade/command.js';
-import { installPm2, installRelease } from '../upgrade/install.js';
-import { Deployment } from './deployment.js';
-import { report, Soak } from './soak.js';
+import { wholeNumber } from '../../../src/cli/common/arguments.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { hasS3, S3_ENV, S3_MISSING, S3Server } from '../../support/s3.ts';
+import { stopOnSignals, tarballOf } from '../upgrade/command.ts';
+import { installPm2, installRelease } from '../upgrade/install.ts';
+import { Deployment } from './deployment.ts';
+import { report, Soak } from './soak.ts';
 
 const LOG = join(ROOT, 'build/soak.log');
 const { devDependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KeyspaceMetrics, StoreStatus } from 'holdfast';
-import { shardDirectory } from '../../../src/disk/identity.js';
-import { listSnapshots } from '../../../src/disk/snapshot-files.js';
-import type { S3Server } from '../../support/s3.js';
-import { type Deployment, eventually } from './deployment.js';
-import { Traffic } from './traffic.js';
-import { growthBetween, measure, mediansOf, type Usage } from './usage.js';
+import { shardDirectory } from '../../../src/disk/identity.ts';
+import { listSnapshots } from '../../../src/disk/snapshot-files.ts';
+import type { S3Server } from '../../support/s3.ts';
+import { type Deployment, eventually } from './deployment.ts';
+import { Traffic } from './traffic.ts';
+import { growthBetween, measure, mediansOf, type Usage } from './usage.ts';
 
 const SAMPLE_MS = 10_000;
 const SNAPSHOTS_MIN = 3;

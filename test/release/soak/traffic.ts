@@ -1,5 +1,5 @@
 /** The visitors of the soak test. */
-import { visit } from '../../system/deploy/guide.js';
+import { visit } from '../../system/deploy/guide.ts';
 
 const REQUESTS_PER_SECOND = 15;
 

@@ -2,9 +2,9 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3';
-import { median } from '../../../bench/harness/statistics.js';
-import { S3_ENV, type S3Server } from '../../support/s3.js';
-import type { Deployment } from './deployment.js';
+import { median } from '../../../bench/harness/statistics.ts';
+import { S3_ENV, type S3Server } from '../../support/s3.ts';
+import type { Deployment } from './deployment.ts';
 
 /**
  * How much each median may grow from the middle third of a run to the last third. The heap swings with garbage collection,

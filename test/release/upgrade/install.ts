@@ -4,8 +4,8 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { StoreStatus } from 'holdfast';
-import { ROOT } from '../../support/markdown.js';
-import { PeerProcess } from '../../support/processes.js';
+import { ROOT } from '../../support/markdown.ts';
+import { PeerProcess } from '../../support/processes.ts';
 
 /** `peer-process.mjs` and its imports. */
 const PEER_FILES = ['test/support/peer-process.mjs', 'test/chaos/clients.mjs', 'test/chaos/store-ways.mjs'];

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
-import { stopOnSignals, tarballOf } from './command.js';
-import { checkoutRelease, installPm2, installRelease } from './install.js';
+import { stopOnSignals, tarballOf } from './command.ts';
+import { checkoutRelease, installPm2, installRelease } from './install.ts';
 import {
   refuseNewerData,
   reloadWorkers,
@@ -13,7 +13,7 @@ import {
   rollDiscovered,
   rollPeers,
   type Step,
-} from './scenarios.js';
+} from './scenarios.ts';
 
 const SCENARIOS = {
   restore: restoreBackups,

@@ -3,15 +3,15 @@ import assert from 'node:assert/strict';
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { OpenOptions, StoreStatus } from 'holdfast';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { filesOf } from '../../support/files.js';
-import { PeerProcess, ProcessCluster, type SharedOptions } from '../../support/processes.js';
-import { SeededRandom } from '../../support/random.js';
-import { until } from '../../support/until.js';
-import { Guide, visit, whileCounting } from '../../system/deploy/guide.js';
-import { type End, Rollout } from '../versions/rolling.js';
-import { WRITES } from '../versions/writes.js';
-import { type Release, run } from './install.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { filesOf } from '../../support/files.ts';
+import { PeerProcess, ProcessCluster, type SharedOptions } from '../../support/processes.ts';
+import { SeededRandom } from '../../support/random.ts';
+import { until } from '../../support/until.ts';
+import { Guide, visit, whileCounting } from '../../system/deploy/guide.ts';
+import { type End, Rollout } from '../versions/rolling.ts';
+import { WRITES } from '../versions/writes.ts';
+import { type Release, run } from './install.ts';
 
 /** Announces and runs `work`. Rejects early at a timeout or a signal, so that the scenario stops its processes. */
 export type Step = <T>(title: string, work: () => Promise<T>) => Promise<T>;

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { buildWithCargo, copyAddon } from '../../support/cargo.js';
+import { buildWithCargo, copyAddon } from '../../support/cargo.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const COPIED = ['package.json', 'tsconfig.json', 'src', 'tools', 'release', 'test/support', 'test/chaos'];

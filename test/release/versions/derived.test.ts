@@ -6,8 +6,8 @@ import { serveConsole } from 'holdfast/console';
 import { expect, test } from 'vitest';
 import { SecretProver } from '../../../dist/cluster/sharing/secret-comparison.js';
 import { directoryId, readBootId } from '../../../dist/platform/system.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
 
 const sha256 = (text: string, digits: number) =>
   createHash('sha256').update(text).digest('hex').slice(0, digits);

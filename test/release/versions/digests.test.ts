@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
 import { checkDigests, RECORD, resultsOf } from '../short/digests.mjs';
 
 if (process.env.HOLDFAST_WRITE_DIGESTS !== undefined) {

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { open } from 'holdfast';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { FrameKind } from '../../../dist/net/codec/frame.js';
-import { SteppedDisk } from '../../disk/stepped-disk.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
-import { meaningOf } from './formats/frames.js';
-import { JSON_FORMATS, OTHER_PARSERS, rejectedFields, STRING_FIELDS } from './formats/json.js';
-import { breakingChanges } from './formats/json-types.js';
-import { LOG_OPTIONS, readFromCheckpoint, readLog, recordTypesIn } from './formats/log.js';
-import { SOURCES, tableOf } from './formats/names.js';
+import { SteppedDisk } from '../../disk/stepped-disk.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { meaningOf } from './formats/frames.ts';
+import { JSON_FORMATS, OTHER_PARSERS, rejectedFields, STRING_FIELDS } from './formats/json.ts';
+import { breakingChanges } from './formats/json-types.ts';
+import { LOG_OPTIONS, readFromCheckpoint, readLog, recordTypesIn } from './formats/log.ts';
+import { SOURCES, tableOf } from './formats/names.ts';
 import {
   bytesOf,
   CURRENT,
@@ -23,10 +23,10 @@ import {
   record,
   releasesIn,
   unpack,
-} from './formats/recording.js';
-import { readSample } from './formats/samples.js';
-import { readStore, readValues } from './formats/stores.js';
-import { WRITES } from './writes.js';
+} from './formats/recording.ts';
+import { readSample } from './formats/samples.ts';
+import { readStore, readValues } from './formats/stores.ts';
+import { WRITES } from './writes.ts';
 
 const releases = releasesIn(GOLDEN);
 const missing = (needed: readonly string[], found: readonly string[]) =>

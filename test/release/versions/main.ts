@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { createBuilds } from './builds.js';
-import { roll } from './rolling.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { createBuilds } from './builds.ts';
+import { roll } from './rolling.ts';
 
 const options = new Command('npx tsx test/release/versions/main.ts')
   .description(

@@ -9,10 +9,10 @@ import { Objects } from '../../../dist/cluster/archive/objects.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import { Identity } from '../../../dist/disk/identity.js';
 import { native } from '../../../dist/native/addon.js';
-import { run } from '../../cli/run-cli.js';
-import { forge, START_MS, TIMELINE } from '../../cluster/archive/forged.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { filesOf } from '../../support/files.js';
+import { run } from '../../cli/run-cli.ts';
+import { forge, START_MS, TIMELINE } from '../../cluster/archive/forged.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { filesOf } from '../../support/files.ts';
 
 const NEWER = native.clusterVersions.newest + 1;
 

@@ -2,12 +2,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run } from '../../cli/run-cli.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { filesOf } from '../../support/files.js';
-import { PeerProcess } from '../../support/processes.js';
-import { type Builds, createBuilds } from './builds.js';
-import { roll } from './rolling.js';
+import { run } from '../../cli/run-cli.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { filesOf } from '../../support/files.ts';
+import { PeerProcess } from '../../support/processes.ts';
+import { type Builds, createBuilds } from './builds.ts';
+import { roll } from './rolling.ts';
 
 const packages = temporaryDirectory();
 const present = { open };

@@ -4,12 +4,12 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { HoldfastError, StoreStatus } from 'holdfast';
 import { lostName } from '../../../dist/disk/lost-files.js';
-import { blocking } from '../../differential/families/blocking.js';
-import { FAMILIES } from '../../differential/families/index.js';
-import { Generator } from '../../differential/generate.js';
-import { assertEachWriteOnce, type HammerResult, ProcessCluster } from '../../support/processes.js';
-import { SeededRandom } from '../../support/random.js';
-import type { Builds } from './builds.js';
+import { blocking } from '../../differential/families/blocking.ts';
+import { FAMILIES } from '../../differential/families/index.ts';
+import { Generator } from '../../differential/generate.ts';
+import { assertEachWriteOnce, type HammerResult, ProcessCluster } from '../../support/processes.ts';
+import { SeededRandom } from '../../support/random.ts';
+import type { Builds } from './builds.ts';
 
 /** How a process ends. `lose` also removes its directory. */
 const ENDS = ['close', 'kill', 'lose'] as const;

@@ -3,18 +3,18 @@ import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import type { Application, Instance } from '../../../bench/applications/application.js';
-import { APPLICATIONS } from '../../../bench/applications/index.js';
-import { atFullSpeed, clockMs, EARLY_MS, runLoad } from '../../../bench/applications/load.js';
-import { type Journal, judge, longestPause, writeRates } from '../../../bench/questions/cluster/verdict.js';
-import { type Phase, slowestMs, slowestRate } from '../../../bench/questions/cluster/workload.js';
-import { OwnKeys } from '../../../bench/questions/resharding/data.js';
-import type { Client, DataTypes } from '../../../bench/systems/clients/client.js';
-import { openPeer } from '../../../bench/systems/clients/holdfast.js';
-import { CONTENDERS, USUAL } from '../../../bench/systems/index.js';
-import { Site } from '../../../bench/systems/site.js';
-import { watchWakeUps } from '../../../bench/systems/usage.js';
-import { SeededRandom } from '../../support/random.js';
+import type { Application, Instance } from '../../../bench/applications/application.ts';
+import { APPLICATIONS } from '../../../bench/applications/index.ts';
+import { atFullSpeed, clockMs, EARLY_MS, runLoad } from '../../../bench/applications/load.ts';
+import { type Journal, judge, longestPause, writeRates } from '../../../bench/questions/cluster/verdict.ts';
+import { type Phase, slowestMs, slowestRate } from '../../../bench/questions/cluster/workload.ts';
+import { OwnKeys } from '../../../bench/questions/resharding/data.ts';
+import type { Client, DataTypes } from '../../../bench/systems/clients/client.ts';
+import { openPeer } from '../../../bench/systems/clients/holdfast.ts';
+import { CONTENDERS, USUAL } from '../../../bench/systems/index.ts';
+import { Site } from '../../../bench/systems/site.ts';
+import { watchWakeUps } from '../../../bench/systems/usage.ts';
+import { SeededRandom } from '../../support/random.ts';
 
 const write = (key: string, sentMs: number, acknowledgedMs?: number): Journal => [
   { kind: 'sent', key, atMs: sentMs },

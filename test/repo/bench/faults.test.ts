@@ -1,13 +1,13 @@
 /** The measurement of faults, on real processes: it must find the writes that Redis loses, and none for holdfast. */
 import { expect, test } from 'vitest';
-import { runFault } from '../../../bench/questions/cluster/faults.js';
-import type { Contender } from '../../../bench/systems/contender.js';
-import { Deployment } from '../../../bench/systems/deployment.js';
-import { CONTENDERS } from '../../../bench/systems/index.js';
-import { DOWN_AFTER_MS } from '../../../bench/systems/redis-server.js';
-import { Machines } from '../../chaos/machines.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { redisVersion } from '../../support/redis.js';
+import { runFault } from '../../../bench/questions/cluster/faults.ts';
+import type { Contender } from '../../../bench/systems/contender.ts';
+import { Deployment } from '../../../bench/systems/deployment.ts';
+import { CONTENDERS } from '../../../bench/systems/index.ts';
+import { DOWN_AFTER_MS } from '../../../bench/systems/redis-server.ts';
+import { Machines } from '../../chaos/machines.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { redisVersion } from '../../support/redis.ts';
 
 const canRun = Machines.areSupported() && redisVersion() !== undefined;
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { AckRecorder, Availability, STEADY_MS } from '../../../examples/demo/ack-spans.js';
+import { AckRecorder, Availability, STEADY_MS } from '../../../examples/demo/ack-spans.ts';
 
 describe('spans of acknowledgements', () => {
   it('join what comes steadily, shard by shard', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { examine, judge, type Trace } from '../../../examples/demo/check.js';
-import { Ledger } from '../../../examples/demo/ledger.js';
+import { examine, judge, type Trace } from '../../../examples/demo/check.ts';
+import { Ledger } from '../../../examples/demo/ledger.ts';
 import {
   type PlannedWrite,
   POINTS,
@@ -9,7 +9,7 @@ import {
   STOCK_AT_START,
   WORKLOAD_KEYS,
   type WriteKind,
-} from '../../../examples/demo/plan.js';
+} from '../../../examples/demo/plan.ts';
 
 const WRITES = 400;
 

@@ -1,15 +1,15 @@
 import { readdirSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { LiveDemo } from '../../../examples/demo/live/demo.js';
-import type { DemoAction, DemoState } from '../../../examples/demo/live/protocol.js';
-import { TOKEN_HEADER } from '../../../examples/demo/live/protocol.js';
-import { servePage } from '../../../examples/demo/live/server.js';
-import { childrenOf, killedAfterTest, printed, startDemo } from '../../cli/run-cli.js';
-import { Client, saveEmptyRdb } from '../../console/support.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG } from '../../support/effort.js';
-import { isAlive } from '../../support/processes.js';
+import { LiveDemo } from '../../../examples/demo/live/demo.ts';
+import type { DemoAction, DemoState } from '../../../examples/demo/live/protocol.ts';
+import { TOKEN_HEADER } from '../../../examples/demo/live/protocol.ts';
+import { servePage } from '../../../examples/demo/live/server.ts';
+import { childrenOf, killedAfterTest, printed, startDemo } from '../../cli/run-cli.ts';
+import { Client, saveEmptyRdb } from '../../console/support.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG } from '../../support/effort.ts';
+import { isAlive } from '../../support/processes.ts';
 
 const WITHIN_MS = 180_000;
 const NAMES = ['a', 'b', 'c'];

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Trace } from '../../../examples/demo/check.js';
-import { Round, Rounds } from '../../../examples/demo/live/rounds.js';
+import type { Trace } from '../../../examples/demo/check.ts';
+import { Round, Rounds } from '../../../examples/demo/live/rounds.ts';
 
 const EMPTY: Trace = { carts: new Map(), boards: new Map(), feeds: new Map(), shops: new Map() };
 

@@ -1,10 +1,10 @@
 import { PassThrough } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import type { PeerView } from '../../../examples/demo/cluster.js';
-import { type DemoResult, rateExplanation, resultTable } from '../../../examples/demo/result.js';
-import { TerminalView } from '../../../examples/demo/terminal-view.js';
-import { type Picture, PlainView, roleText } from '../../../examples/demo/view.js';
+import type { PeerView } from '../../../examples/demo/cluster.ts';
+import { type DemoResult, rateExplanation, resultTable } from '../../../examples/demo/result.ts';
+import { TerminalView } from '../../../examples/demo/terminal-view.ts';
+import { type Picture, PlainView, roleText } from '../../../examples/demo/view.ts';
 
 type Role = PeerView['shards'][number]['role'];
 

@@ -1,6 +1,6 @@
 /** The rule that no error handler hides a bug. See `src/base/bugs.ts`. */
 import { parseAst } from 'vitest/node';
-import type { SourceFile } from './tree.js';
+import type { SourceFile } from './tree.ts';
 
 /** A node of an ESTree syntax tree. */
 interface Node {

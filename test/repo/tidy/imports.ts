@@ -1,6 +1,6 @@
 /** Rules about who imports whom. */
 import { posix } from 'node:path';
-import type { SourceFile } from './tree.js';
+import type { SourceFile } from './tree.ts';
 
 /**
  * The layers of `src`. A file imports only from its own folder and from lower layers. Files directly in `src` are
@@ -59,6 +59,7 @@ function specifiers(text: string, pattern: RegExp): string[] {
   return [...text.matchAll(pattern)].map(([, specifier = '']) => specifier);
 }
 
+/** Returns the source file that `specifier` names. A worker's URL names the built file, which ends with `.js`. */
 function resolved(file: SourceFile, specifier: string): string {
   return posix.join(posix.dirname(file.path), specifier).replace(/\.js$/, '.ts');
 }
@@ -266,8 +267,7 @@ export function unreachable(files: readonly SourceFile[]): string[] {
     seen.add(path);
     const next = [...specifiers(file.text, IMPORT), ...specifiers(file.text, URL_OF_FILE)];
     const paths = next.filter((specifier) => specifier.startsWith('.')).map((one) => resolved(file, one));
-    // An import that ends with `.js` can also name a `.tsx` file.
-    waiting.push(...paths.flatMap((one) => [one, `${one}x`]));
+    waiting.push(...paths);
   }
   return [...sources.keys()].filter((path) => !seen.has(path)).map((path) => `${path}: nothing imports it`);
 }

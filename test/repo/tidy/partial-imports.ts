@@ -1,5 +1,5 @@
 /** Keeps the code for partial replication (the option `copies`) out of the default path, by checking who imports it. */
-import type { SourceFile } from './tree.js';
+import type { SourceFile } from './tree.ts';
 
 /** The code for partial replication is in folders and files with this word in their name. */
 const PARTIAL_MODE = /\bpartial\b/;
@@ -25,7 +25,7 @@ export const CHOOSERS: Readonly<Record<string, string>> = {
 /** The status and its displays also describe partial replication, so they may import `DESCRIPTIONS`. */
 const DISPLAYS =
   /^src\/(status|store\/monitoring|cli|console)\/|^src\/engine\/memory-usage\.ts$|^src\/cluster\/(store-status|worker\/shard-status|app\/(metrics|opening))\.ts$/;
-const DESCRIPTIONS = /\/partial\.js$|\/partial\/shard-memory\.js$/;
+const DESCRIPTIONS = /\/partial\.ts$|\/partial\/shard-memory\.ts$/;
 
 const IMPORT = /(?:\b((?:im|ex)port type\b[^;']*)from|\bfrom|\bimport)\s*\(?\s*'(\.[^']+)'/g;
 

@@ -1,5 +1,5 @@
 /** The rule that keeps CI from skipping a test unnoticed. */
-import type { SourceFile } from './tree.js';
+import type { SourceFile } from './tree.ts';
 
 /** An argument list, nested up to three levels. */
 const ARGS = String.raw`\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)`;

@@ -1,7 +1,7 @@
 /** Rules about the text of single files. */
 import { posix } from 'node:path';
-import { ERROR_CODES } from '../../support/error-codes.js';
-import type { SourceFile } from './tree.js';
+import { ERROR_CODES } from '../../support/error-codes.ts';
+import type { SourceFile } from './tree.ts';
 
 /** The files that may ask for the time, and why. */
 const CLOCK_READERS: Readonly<Record<string, string>> = {

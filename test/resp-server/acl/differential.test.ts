@@ -11,10 +11,10 @@ import {
   withRules,
   wordsOf,
 } from '../../../dist/resp-server/users/rules.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { ask } from '../ask.js';
-import { repliesOf } from '../raw-client.js';
-import { clientOf, portOf, storeWith } from './support.js';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { ask } from '../ask.ts';
+import { repliesOf } from '../raw-client.ts';
+import { clientOf, portOf, storeWith } from './support.ts';
 
 const pick = (words: string) => fc.constantFrom(...words.split(/\s+/));
 const joined = (...parts: fc.Arbitrary<string>[]) => fc.tuple(...parts).map((texts) => texts.join(''));

@@ -4,11 +4,11 @@ import { expect, onTestFinished, test } from 'vitest';
 import { serveConsole } from '../../../dist/entries/console.js';
 import { type OpenOptions, open } from '../../../dist/index.js';
 import { testRedis } from '../../../dist/testing/index.js';
-import { run, start } from '../../cli/run-cli.js';
-import { Temporary } from '../../rdb/temporary.js';
-import { freePort } from '../../support/ports.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { RawClient, repliesOf } from '../raw-client.js';
+import { run, start } from '../../cli/run-cli.ts';
+import { Temporary } from '../../rdb/temporary.ts';
+import { freePort } from '../../support/ports.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { RawClient, repliesOf } from '../raw-client.ts';
 
 const PW = 'hunter2';
 const USERS = `user app on >${PW} +@all`;

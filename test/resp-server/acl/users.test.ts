@@ -7,12 +7,12 @@ import { open } from '../../../dist/index.js';
 import { native } from '../../../dist/native/addon.js';
 import { COMMANDS } from '../../../dist/resp-server/commands/connection-commands.js';
 import { CATALOG, serverCommandOf } from '../../../dist/resp-server/reference/catalog.js';
-import { Temporary } from '../../rdb/temporary.js';
-import { externalAddress, has } from '../../support/capabilities.js';
-import { freePort } from '../../support/ports.js';
-import { ask, infoOf } from '../ask.js';
-import { RawClient, repliesOf, request } from '../raw-client.js';
-import { clientOf, portOf, storeWith } from './support.js';
+import { Temporary } from '../../rdb/temporary.ts';
+import { externalAddress, has } from '../../support/capabilities.ts';
+import { freePort } from '../../support/ports.ts';
+import { ask, infoOf } from '../ask.ts';
+import { RawClient, repliesOf, request } from '../raw-client.ts';
+import { clientOf, portOf, storeWith } from './support.ts';
 
 const USERS = {
   password: 'root',

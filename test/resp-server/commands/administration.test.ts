@@ -6,9 +6,9 @@ import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
-import { ask, infoOf } from '../ask.js';
-import { RawClient } from '../raw-client.js';
+import { TestCluster } from '../../support/cluster.ts';
+import { ask, infoOf } from '../ask.ts';
+import { RawClient } from '../raw-client.ts';
 
 const OPTIONS = { resp: { port: 0 }, maxMemory: 2 ** 30, maxMemoryPolicy: 'allkeys-lfu' } as const;
 const ONCE = { retryStrategy: () => null };

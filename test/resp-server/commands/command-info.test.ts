@@ -10,9 +10,9 @@ import { COMMANDS } from '../../../dist/resp-server/commands/connection-commands
 import { CATALOG, serverCommandOf } from '../../../dist/resp-server/reference/catalog.js';
 import { keySpecsOf } from '../../../dist/resp-server/reference/key-specs.js';
 import { fewestArguments } from '../../../dist/resp-server/reference/syntax.js';
-import { SeededRandom } from '../../support/random.js';
-import { type Redis as RedisServer, redisVersion, startRedis } from '../../support/redis.js';
-import { ask } from '../ask.js';
+import { SeededRandom } from '../../support/random.ts';
+import { type Redis as RedisServer, redisVersion, startRedis } from '../../support/redis.ts';
+import { ask } from '../ask.ts';
 
 let store: Store;
 let ours: Redis;

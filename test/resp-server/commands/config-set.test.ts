@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { open, type Store } from 'holdfast';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { repliesOf } from '../raw-client.js';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { repliesOf } from '../raw-client.ts';
 
 const resp = { port: 0 };
 

@@ -2,10 +2,10 @@
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { ask, infoOf } from '../ask.js';
-import { RawClient } from '../raw-client.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { ask, infoOf } from '../ask.ts';
+import { RawClient } from '../raw-client.ts';
 
 const TYPES = 'string integer double bignum null array set map attrib push verbatim true false other';
 const each = (command: string, ...args: string[]) => args.map((rest) => `${command} ${rest}`);

@@ -2,9 +2,9 @@
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { ask, infoOf } from '../ask.js';
-import { repliesOf } from '../raw-client.js';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { ask, infoOf } from '../ask.ts';
+import { repliesOf } from '../raw-client.ts';
 
 vi.setConfig({ testTimeout: 30_000 });
 

@@ -6,9 +6,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../support/markdown.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { infoOf } from '../ask.js';
+import { ROOT } from '../../support/markdown.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { infoOf } from '../ask.ts';
 
 const PAGE = `${ROOT}docs/reference/commands.md`;
 

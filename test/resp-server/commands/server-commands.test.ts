@@ -2,10 +2,10 @@
 import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { Vocabulary } from '../../differential/vocabulary.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { SeededRandom } from '../../support/random.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
+import { Vocabulary } from '../../differential/vocabulary.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { SeededRandom } from '../../support/random.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

@@ -1,11 +1,11 @@
 /** Random pushes while clients are blocked: every reply is that of redis-server. */
 import { open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
-import { SeededRandom } from '../../support/random.js';
-import { REDIS_MISSING, redisVersion, startRedis } from '../../support/redis.js';
-import { type Address, RawClient, request } from '../raw-client.js';
+import { TestCluster } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
+import { SeededRandom } from '../../support/random.ts';
+import { REDIS_MISSING, redisVersion, startRedis } from '../../support/redis.ts';
+import { type Address, RawClient, request } from '../raw-client.ts';
 
 const CLIENTS = 8;
 const ROUNDS = 30;

@@ -5,9 +5,9 @@ import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { has } from '../../support/capabilities.js';
-import { TestCluster } from '../../support/cluster.js';
-import { RawClient, request } from '../raw-client.js';
+import { has } from '../../support/capabilities.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { RawClient, request } from '../raw-client.ts';
 
 const resp = { port: 0 };
 const NULL_ARRAY = '*-1\r\n';

@@ -1,13 +1,13 @@
 /** Input and output of a connection while a request takes long. */
 import { Duplex } from 'node:stream';
 import { expect, test } from 'vitest';
-import { limits } from '../../../src/base/limits.js';
-import type { Encoded } from '../../../src/native/addon.js';
-import type { Dispatched } from '../../../src/resp-server/command.js';
-import { Connection } from '../../../src/resp-server/connection/connection.js';
-import type { Dispatcher } from '../../../src/resp-server/connection/dispatcher.js';
-import { StallWatch } from '../../../src/resp-server/connection/stall-watch.js';
-import { Waits } from '../../../src/resp-server/connection/waits.js';
+import { limits } from '../../../src/base/limits.ts';
+import type { Encoded } from '../../../src/native/addon.ts';
+import type { Dispatched } from '../../../src/resp-server/command.ts';
+import { Connection } from '../../../src/resp-server/connection/connection.ts';
+import type { Dispatcher } from '../../../src/resp-server/connection/dispatcher.ts';
+import { StallWatch } from '../../../src/resp-server/connection/stall-watch.ts';
+import { Waits } from '../../../src/resp-server/connection/waits.ts';
 
 const KB = 1_000;
 

@@ -1,22 +1,22 @@
 /** How a connection's requests are routed while earlier ones are in flight, and what failures look like to a client. */
 
 import { describe, expect, test } from 'vitest';
-import { HoldfastError } from '../../../src/base/errors.js';
-import { BlockedClients } from '../../../src/commands/blocking/blocked-clients.js';
-import type { EncodedExecutor, ReadStrategy, Request } from '../../../src/commands/executor.js';
-import { type Encoded, native } from '../../../src/native/addon.js';
-import { failure, thrownBy } from '../../../src/resp/codec/encode.js';
-import { decodeReply } from '../../../src/resp/codec/reply.js';
-import { Client, type StoreServices } from '../../../src/resp-server/client.js';
-import { ClientLimits } from '../../../src/resp-server/client-limits.js';
-import { sharedClientSettings } from '../../../src/resp-server/client-settings.js';
-import type { Dispatched } from '../../../src/resp-server/command.js';
-import { Dispatcher } from '../../../src/resp-server/connection/dispatcher.js';
-import { FULL_COPIES } from '../../../src/resp-server/endpoint/full-copies.js';
-import { ReplicaOfSettings } from '../../../src/resp-server/replicaof-settings.js';
-import { SharedCounters } from '../../../src/resp-server/shared/shared-counters.js';
-import { Users } from '../../../src/resp-server/users/users.js';
-import { ERROR_CODES } from '../../support/error-codes.js';
+import { HoldfastError } from '../../../src/base/errors.ts';
+import { BlockedClients } from '../../../src/commands/blocking/blocked-clients.ts';
+import type { EncodedExecutor, ReadStrategy, Request } from '../../../src/commands/executor.ts';
+import { type Encoded, native } from '../../../src/native/addon.ts';
+import { failure, thrownBy } from '../../../src/resp/codec/encode.ts';
+import { decodeReply } from '../../../src/resp/codec/reply.ts';
+import { Client, type StoreServices } from '../../../src/resp-server/client.ts';
+import { ClientLimits } from '../../../src/resp-server/client-limits.ts';
+import { sharedClientSettings } from '../../../src/resp-server/client-settings.ts';
+import type { Dispatched } from '../../../src/resp-server/command.ts';
+import { Dispatcher } from '../../../src/resp-server/connection/dispatcher.ts';
+import { FULL_COPIES } from '../../../src/resp-server/endpoint/full-copies.ts';
+import { ReplicaOfSettings } from '../../../src/resp-server/replicaof-settings.ts';
+import { SharedCounters } from '../../../src/resp-server/shared/shared-counters.ts';
+import { Users } from '../../../src/resp-server/users/users.ts';
+import { ERROR_CODES } from '../../support/error-codes.ts';
 
 /** Records requests with their strategies, and replies when the test requests it. */
 class HeldExecutor implements EncodedExecutor {

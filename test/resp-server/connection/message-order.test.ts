@@ -1,8 +1,8 @@
 /** The order and the number of the messages that the port sends without a request. */
 import { expect, test, vi } from 'vitest';
-import { storeWith } from '../acl/support.js';
-import { RawClient } from '../raw-client.js';
-import { connect, lead, openPeers } from '../topology.js';
+import { storeWith } from '../acl/support.ts';
+import { RawClient } from '../raw-client.ts';
+import { connect, lead, openPeers } from '../topology.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

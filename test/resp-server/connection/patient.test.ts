@@ -4,8 +4,8 @@ import type { Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { describe, expect, test, vi } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
-import { openNonHost, openPartialMode, tagOf } from '../../support/partial.js';
+import { TestCluster } from '../../support/cluster.ts';
+import { openNonHost, openPartialMode, tagOf } from '../../support/partial.ts';
 
 const OPTIONS = { timeoutMs: 700, closeTimeoutMs: 100, shards: 4 };
 const PAIR = { ...OPTIONS, durable: true, names: ['a', 'b'] };

@@ -2,7 +2,7 @@
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test } from 'vitest';
-import { freePeers, TestCluster } from '../../support/cluster.js';
+import { freePeers, TestCluster } from '../../support/cluster.ts';
 
 const onePeer = async () => open({ name: 'a', peers: await freePeers(['a']) });
 

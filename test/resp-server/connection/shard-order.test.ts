@@ -7,8 +7,8 @@ import { restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ReplicatedEncodedExecutor } from '../../../dist/cluster/app/executor.js';
 import type { Request } from '../../../dist/commands/executor.js';
-import { type TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { connect, ending, lead, openPeers, portOf } from '../topology.js';
+import { type TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { connect, ending, lead, openPeers, portOf } from '../topology.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

@@ -2,7 +2,7 @@
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { expect, test, vi } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
+import { TestCluster } from '../../support/cluster.ts';
 
 const TIMEOUT_MS = 1_500;
 const ROUNDS = 15;

@@ -1,7 +1,7 @@
 /** Blocking commands that do not block their connection, byte for byte. */
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import { RawClient, request } from '../raw-client.js';
+import { RawClient, request } from '../raw-client.ts';
 
 let store: Store;
 let client: RawClient;

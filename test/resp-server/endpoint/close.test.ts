@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
 
 const PROGRAM = `
   const { open } = await import('holdfast');

@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { limits } from '../../../dist/base/limits.js';
-import { RawClient, request } from '../raw-client.js';
+import { RawClient, request } from '../raw-client.ts';
 
 const resp = { port: 0 };
 

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { open } from 'holdfast';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { failure } from '../../commands/suite/subject.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
-import { RawClient } from '../raw-client.js';
+import { failure } from '../../commands/suite/subject.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
+import { RawClient } from '../raw-client.ts';
 
 let directory: ReturnType<typeof temporaryDirectory>;
 let path: string;

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
+import { TestCluster } from '../../support/cluster.ts';
 
 /** Prints the replies of each port. */
 const CLIENT = `

@@ -3,12 +3,12 @@ import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import type { TestCluster } from '../../support/cluster.js';
-import { PATIENT, portsKnown } from '../../support/discovery.js';
-import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.js';
-import { ask, infoOf } from '../ask.js';
-import { RawClient, request } from '../raw-client.js';
-import { addressOf, connect, ending, portOf } from '../topology.js';
+import type { TestCluster } from '../../support/cluster.ts';
+import { PATIENT, portsKnown } from '../../support/discovery.ts';
+import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.ts';
+import { ask, infoOf } from '../ask.ts';
+import { RawClient, request } from '../raw-client.ts';
+import { addressOf, connect, ending, portOf } from '../topology.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
 

@@ -4,12 +4,12 @@ import { Cluster, type ClusterOptions, type Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { firstSlotOf } from '../../../dist/engine/router.js';
 import { native } from '../../../dist/native/addon.js';
-import type { TestCluster } from '../../support/cluster.js';
-import { PATIENT } from '../../support/discovery.js';
-import { heldShards, openPartialMode, tagOf } from '../../support/partial.js';
-import { ask, infoOf } from '../ask.js';
-import { RawClient, request } from '../raw-client.js';
-import { addressOf, allKnow, connect, ending, lead, portOf } from '../topology.js';
+import type { TestCluster } from '../../support/cluster.ts';
+import { PATIENT } from '../../support/discovery.ts';
+import { heldShards, openPartialMode, tagOf } from '../../support/partial.ts';
+import { ask, infoOf } from '../ask.ts';
+import { RawClient, request } from '../raw-client.ts';
+import { addressOf, allKnow, connect, ending, lead, portOf } from '../topology.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
 

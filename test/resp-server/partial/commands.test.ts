@@ -7,14 +7,14 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } fro
 import { native } from '../../../dist/native/addon.js';
 import { CATALOG } from '../../../dist/resp-server/reference/catalog.js';
 import { descriptionOf, keysOf } from '../../../dist/resp-server/reference/requests.js';
-import { comparable } from '../../differential/compare.js';
-import type { Request } from '../../differential/families/family.js';
-import { ALL_FAMILIES } from '../../differential/families/index.js';
-import { Generator } from '../../differential/generate.js';
-import { freePeers, type TestCluster } from '../../support/cluster.js';
-import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.js';
-import { SeededRandom } from '../../support/random.js';
-import { connect, ending, portOf } from '../topology.js';
+import { comparable } from '../../differential/compare.ts';
+import type { Request } from '../../differential/families/family.ts';
+import { ALL_FAMILIES } from '../../differential/families/index.ts';
+import { Generator } from '../../differential/generate.ts';
+import { freePeers, type TestCluster } from '../../support/cluster.ts';
+import { heldShards, openNonHost, openPartialMode, tagOf } from '../../support/partial.ts';
+import { SeededRandom } from '../../support/random.ts';
+import { connect, ending, portOf } from '../topology.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
 

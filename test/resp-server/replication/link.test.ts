@@ -7,16 +7,16 @@ import fc from 'fast-check';
 import { Keyspace, open } from 'holdfast';
 import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
 import { loadFile } from '../../../dist/rdb/index.js';
-import { saveDemoData } from '../../../examples/demo/data.js';
-import { start } from '../../cli/run-cli.js';
-import { has } from '../../support/capabilities.js';
-import { Authority, LOCAL_NAMES } from '../../support/certificates.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
-import { redisVersion, SERVERS, startRedis } from '../../support/redis.js';
-import { ask, infoOf } from '../ask.js';
-import { RawClient, request } from '../raw-client.js';
-import { clientOf, library, PATIENT, RESP, replicaOf } from './support.js';
+import { saveDemoData } from '../../../examples/demo/data.ts';
+import { start } from '../../cli/run-cli.ts';
+import { has } from '../../support/capabilities.ts';
+import { Authority, LOCAL_NAMES } from '../../support/certificates.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
+import { redisVersion, SERVERS, startRedis } from '../../support/redis.ts';
+import { ask, infoOf } from '../ask.ts';
+import { RawClient, request } from '../raw-client.ts';
+import { clientOf, library, PATIENT, RESP, replicaOf } from './support.ts';
 
 /** Attaches to the keyspace of the store that was opened last. Ids are consecutive. */
 function newestKeyspace(): Keyspace {

@@ -2,8 +2,8 @@
 import type { Store } from 'holdfast';
 import { Redis } from 'ioredis';
 import { expect } from 'vitest';
-import { startPrimary } from '../../store/upstream/support.js';
-import { ask, infoOf } from '../ask.js';
+import { startPrimary } from '../../store/upstream/support.ts';
+import { ask, infoOf } from '../ask.ts';
 
 export const RESP = { resp: { port: 0 } };
 export const PATIENT = { timeout: 20_000, interval: 20 };

@@ -6,14 +6,14 @@ import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { Cluster, type ClusterOptions, Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { firstSlotOf, shardOfSlot } from '../../../dist/engine/router.js';
-import { type TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { nodesOf, outputOf, PATIENT, shapeOf } from '../../support/discovery.js';
-import { freePort } from '../../support/ports.js';
-import { ProcessCluster } from '../../support/processes.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
-import { ask, infoOf } from '../ask.js';
-import { RawClient, repliesOf, request } from '../raw-client.js';
-import { addressOf, connect, ending, lead, openPeers, portOf } from '../topology.js';
+import { type TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { nodesOf, outputOf, PATIENT, shapeOf } from '../../support/discovery.ts';
+import { freePort } from '../../support/ports.ts';
+import { ProcessCluster } from '../../support/processes.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
+import { ask, infoOf } from '../ask.ts';
+import { RawClient, repliesOf, request } from '../raw-client.ts';
+import { addressOf, connect, ending, lead, openPeers, portOf } from '../topology.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

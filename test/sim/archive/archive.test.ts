@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { repetitions } from '../../support/effort.js';
-import { runSchedule } from '../schedule.js';
-import { explain, repeatable, UNTIMED } from '../search.js';
+import { repetitions } from '../../support/effort.ts';
+import { runSchedule } from '../schedule.ts';
+import { explain, repeatable, UNTIMED } from '../search.ts';
 
 const flavour = 'backups';
 

@@ -1,6 +1,6 @@
 /** Looks into the archive after each change, and checks what a restore would give at that moment (rules B3, B6 and B9). */
-import { Archive } from '../../../src/cluster/archive/archive.js';
-import { isBase, ShardHistory, type Step } from '../../../src/cluster/archive/history.js';
+import { Archive } from '../../../src/cluster/archive/archive.ts';
+import { isBase, ShardHistory, type Step } from '../../../src/cluster/archive/history.ts';
 import {
   compareEntryIds,
   folders,
@@ -13,21 +13,21 @@ import {
   objectsIn,
   partsOf,
   type Timeline,
-} from '../../../src/cluster/archive/layout.js';
-import type { Objects, StoredManifest } from '../../../src/cluster/archive/objects.js';
-import { newestState } from '../../../src/cluster/archive/restore-plan.js';
-import { MANIFEST } from '../../../src/cluster/archive/shapes.js';
-import { entriesOf } from '../../../src/cluster/backup/replay.js';
-import type { RestoredStart, RestorePoint } from '../../../src/disk/archive-origin.js';
-import type { BootstrapRecord } from '../../../src/disk/identity.js';
-import type { CheckedBackupOptions } from '../../../src/options/backup.js';
-import type { EntryId, Term } from '../../../src/raft/types.js';
-import { check } from '../checkers/violation.js';
-import type { World } from '../world.js';
-import type { Bucket, Sender } from './bucket.js';
-import { Histories, textOf } from './histories.js';
-import { Losses, objectsOf } from './losses.js';
-import { type Store, storeOf } from './stores.js';
+} from '../../../src/cluster/archive/layout.ts';
+import type { Objects, StoredManifest } from '../../../src/cluster/archive/objects.ts';
+import { newestState } from '../../../src/cluster/archive/restore-plan.ts';
+import { MANIFEST } from '../../../src/cluster/archive/shapes.ts';
+import { entriesOf } from '../../../src/cluster/backup/replay.ts';
+import type { RestoredStart, RestorePoint } from '../../../src/disk/archive-origin.ts';
+import type { BootstrapRecord } from '../../../src/disk/identity.ts';
+import type { CheckedBackupOptions } from '../../../src/options/backup.ts';
+import type { EntryId, Term } from '../../../src/raft/types.ts';
+import { check } from '../checkers/violation.ts';
+import type { World } from '../world.ts';
+import type { Bucket, Sender } from './bucket.ts';
+import { Histories, textOf } from './histories.ts';
+import { Losses, objectsOf } from './losses.ts';
+import { type Store, storeOf } from './stores.ts';
 
 /** The clock of the storage has whole seconds, so the retention can end this much earlier. */
 const CLOCK_STEP_MS = 1_000;

@@ -1,20 +1,20 @@
 /** Deliberate defects in the uploads, the ownership, the restore and the retention. */
-import { Archive, type Plan } from '../../../src/cluster/archive/archive.js';
-import { ShardHistory } from '../../../src/cluster/archive/history.js';
-import { archiveDamage, archiveError, Objects, unlessDamaged } from '../../../src/cluster/archive/objects.js';
-import { startAt } from '../../../src/cluster/archive/restore-plan.js';
-import { Expiry } from '../../../src/cluster/archive/retention.js';
-import { Admission } from '../../../src/cluster/backup/admission.js';
-import { Backups } from '../../../src/cluster/backup/backups.js';
-import { BootstrapCheck } from '../../../src/cluster/backup/bootstrap-check.js';
-import { Ownership } from '../../../src/cluster/backup/ownership.js';
-import { Restore } from '../../../src/cluster/backup/restore.js';
-import { SnapshotUpload } from '../../../src/cluster/backup/snapshot-upload.js';
-import { Uploader } from '../../../src/cluster/backup/uploader.js';
-import { type Defect, replace, together } from '../defect.js';
-import { Random } from '../random.js';
-import type { Swarm } from '../swarm.js';
-import { type ArchiveSwarm, backups } from './swarm.js';
+import { Archive, type Plan } from '../../../src/cluster/archive/archive.ts';
+import { ShardHistory } from '../../../src/cluster/archive/history.ts';
+import { archiveDamage, archiveError, Objects, unlessDamaged } from '../../../src/cluster/archive/objects.ts';
+import { startAt } from '../../../src/cluster/archive/restore-plan.ts';
+import { Expiry } from '../../../src/cluster/archive/retention.ts';
+import { Admission } from '../../../src/cluster/backup/admission.ts';
+import { Backups } from '../../../src/cluster/backup/backups.ts';
+import { BootstrapCheck } from '../../../src/cluster/backup/bootstrap-check.ts';
+import { Ownership } from '../../../src/cluster/backup/ownership.ts';
+import { Restore } from '../../../src/cluster/backup/restore.ts';
+import { SnapshotUpload } from '../../../src/cluster/backup/snapshot-upload.ts';
+import { Uploader } from '../../../src/cluster/backup/uploader.ts';
+import { type Defect, replace, together } from '../defect.ts';
+import { Random } from '../random.ts';
+import type { Swarm } from '../swarm.ts';
+import { type ArchiveSwarm, backups } from './swarm.ts';
 
 /** Returns schedules with these disasters and hardly any other fault, which find a defect soon. */
 function narrowed(own: Partial<ArchiveSwarm>, shape: Parameters<typeof backups>[1]): Partial<Swarm> {

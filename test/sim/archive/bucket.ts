@@ -1,11 +1,11 @@
 /** The storage of an archive in virtual time, with its outages. */
 
-import { HoldfastError } from '../../../src/base/errors.js';
-import type { ObjectStorage, StoredObject } from '../../../src/cluster/archive/storage/storage.js';
-import type { BootstrapRecord } from '../../../src/disk/identity.js';
-import type { Peer } from '../peer.js';
-import type { Process } from '../process.js';
-import type { World } from '../world.js';
+import { HoldfastError } from '../../../src/base/errors.ts';
+import type { ObjectStorage, StoredObject } from '../../../src/cluster/archive/storage/storage.ts';
+import type { BootstrapRecord } from '../../../src/disk/identity.ts';
+import type { Peer } from '../peer.ts';
+import type { Process } from '../process.ts';
+import type { World } from '../world.ts';
 
 /** The clock of the storage at the start of a schedule. It differs from those of the hosts, and has whole seconds. */
 const CLOCK_MS = 1_600_000_000_400;

@@ -1,18 +1,18 @@
 /** What happens to whole sites and to the archive, and what their operator does about it. */
-import { newestEntryId } from '../../../src/cluster/archive/layout.js';
-import { grantIdOf } from '../../../src/cluster/archive/one-writer.js';
-import { Timelines } from '../../../src/cluster/archive/timelines.js';
-import { upkeepMsOf } from '../../../src/cluster/backup/uploads.js';
-import type { Failure } from '../../../src/cluster/protocol.js';
-import { check } from '../checkers/violation.js';
-import type { Deployment } from '../lists/deployment.js';
-import type { Troubles } from '../lists/troubles.js';
-import type { Peer } from '../peer.js';
-import type { World } from '../world.js';
-import { DENIED, OUTAGES, type Outage } from './bucket.js';
-import { Recovery } from './recovery.js';
-import { clusterOf, storeOf } from './stores.js';
-import { type ArchiveWatch, KNOWN_MS } from './watch.js';
+import { newestEntryId } from '../../../src/cluster/archive/layout.ts';
+import { grantIdOf } from '../../../src/cluster/archive/one-writer.ts';
+import { Timelines } from '../../../src/cluster/archive/timelines.ts';
+import { upkeepMsOf } from '../../../src/cluster/backup/uploads.ts';
+import type { Failure } from '../../../src/cluster/protocol.ts';
+import { check } from '../checkers/violation.ts';
+import type { Deployment } from '../lists/deployment.ts';
+import type { Troubles } from '../lists/troubles.ts';
+import type { Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import { DENIED, OUTAGES, type Outage } from './bucket.ts';
+import { Recovery } from './recovery.ts';
+import { clusterOf, storeOf } from './stores.ts';
+import { type ArchiveWatch, KNOWN_MS } from './watch.ts';
 
 /** The slots of the fixed list of the second site begin after this number. */
 const SLOTS_PER_SITE = 10;

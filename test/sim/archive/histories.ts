@@ -1,14 +1,14 @@
 /** Records all that any process has applied. A roll call or a power failure forks a history, and both branches stay known. */
 import { crc32 } from 'node:zlib';
-import { NO_ENTRY } from '../../../src/cluster/archive/layout.js';
-import type { ArchivedEntry } from '../../../src/cluster/backup/replay.js';
-import { restoredEntryId } from '../../../src/disk/archive-origin.js';
-import type { BootstrapRecord } from '../../../src/disk/identity.js';
-import { native } from '../../../src/native/addon.js';
-import { generationOf, startOf } from '../../../src/raft/partial/generation.js';
-import type { Entry, EntryId, Term } from '../../../src/raft/types.js';
-import { check } from '../checkers/violation.js';
-import type { VirtualStateMachine } from '../state-machine.js';
+import { NO_ENTRY } from '../../../src/cluster/archive/layout.ts';
+import type { ArchivedEntry } from '../../../src/cluster/backup/replay.ts';
+import { restoredEntryId } from '../../../src/disk/archive-origin.ts';
+import type { BootstrapRecord } from '../../../src/disk/identity.ts';
+import { native } from '../../../src/native/addon.ts';
+import { generationOf, startOf } from '../../../src/raft/partial/generation.ts';
+import type { Entry, EntryId, Term } from '../../../src/raft/types.ts';
+import { check } from '../checkers/violation.ts';
+import type { VirtualStateMachine } from '../state-machine.ts';
 
 /** A state that a shard has had. */
 interface State {

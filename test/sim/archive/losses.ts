@@ -1,14 +1,14 @@
 /** The objects that the archive has lost, and which failures of a restore they explain (rule B6). */
-import type { ShardHistory, Step } from '../../../src/cluster/archive/history.js';
+import type { ShardHistory, Step } from '../../../src/cluster/archive/history.ts';
 import {
   compareEntryIds,
   NO_ENTRY,
   newestEntryId,
   partsOf,
   type Timeline,
-} from '../../../src/cluster/archive/layout.js';
-import { type RestorePoint, restoredEntryId } from '../../../src/disk/archive-origin.js';
-import type { EntryId } from '../../../src/raft/types.js';
+} from '../../../src/cluster/archive/layout.ts';
+import { type RestorePoint, restoredEntryId } from '../../../src/disk/archive-origin.ts';
+import type { EntryId } from '../../../src/raft/types.ts';
 
 /** A log object, a snapshot or a part. */
 export interface Loss {

@@ -1,14 +1,14 @@
 /** An operator who calls `store.members.recover()` on a survivor (section 2.17, rules H11, H13 and B6). */
 
-import { HoldfastError } from '../../../src/base/errors.js';
-import { codeOf, messageOf } from '../../../src/base/kinds.js';
-import { delay } from '../../../src/base/wait.js';
-import type { MemberRequest } from '../../../src/engine/member-requests.js';
-import { recoverOn } from '../../../src/engine/members.js';
-import type { Peer } from '../peer.js';
-import type { Process } from '../process.js';
-import type { World } from '../world.js';
-import type { ArchiveWatch } from './watch.js';
+import { HoldfastError } from '../../../src/base/errors.ts';
+import { codeOf, messageOf } from '../../../src/base/kinds.ts';
+import { delay } from '../../../src/base/wait.ts';
+import type { MemberRequest } from '../../../src/engine/member-requests.ts';
+import { recoverOn } from '../../../src/engine/members.ts';
+import type { Peer } from '../peer.ts';
+import type { Process } from '../process.ts';
+import type { World } from '../world.ts';
+import type { ArchiveWatch } from './watch.ts';
 
 const ASK_EVERY_MS = 200;
 /** The operator gives up after this time. A process needs up to 4 s to notice that the others are gone. */

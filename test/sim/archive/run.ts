@@ -1,18 +1,18 @@
 /** Runs sites with one archive through their disasters. At the end all of them are lost, and have to come back. */
 
-import { decodeText } from '../../../src/cluster/app/client.js';
-import { compareEntryIds, newestEntryId } from '../../../src/cluster/archive/layout.js';
-import type { Argument } from '../../../src/native/addon.js';
-import { check } from '../checkers/violation.js';
-import type { Deployment } from '../lists/deployment.js';
-import { Script } from '../lists/script.js';
-import { Troubles } from '../lists/troubles.js';
-import type { Peer } from '../peer.js';
-import type { World } from '../world.js';
-import { Disasters } from './disasters.js';
-import { textOf } from './histories.js';
-import { clusterOf, storeOf } from './stores.js';
-import type { ArchiveWatch } from './watch.js';
+import { decodeText } from '../../../src/cluster/app/client.ts';
+import { compareEntryIds, newestEntryId } from '../../../src/cluster/archive/layout.ts';
+import type { Argument } from '../../../src/native/addon.ts';
+import { check } from '../checkers/violation.ts';
+import type { Deployment } from '../lists/deployment.ts';
+import { Script } from '../lists/script.ts';
+import { Troubles } from '../lists/troubles.ts';
+import type { Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import { Disasters } from './disasters.ts';
+import { textOf } from './histories.ts';
+import { clusterOf, storeOf } from './stores.ts';
+import type { ArchiveWatch } from './watch.ts';
 
 /** The list shows each lost or repeated entry in the digest. The effect of the others depends on the time of their entry. */
 const WRITES: readonly ((value: string) => Argument[])[] = [

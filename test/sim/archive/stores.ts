@@ -1,5 +1,5 @@
 /** Tells the writers of an archive apart. A cluster id cannot do that, because a copy of a directory has it too (rule B4). */
-import type { Peer } from '../peer.js';
+import type { Peer } from '../peer.ts';
 
 /** The processes that continue one history together. Each copy of a directory is a store of its own. */
 export type Store = string;

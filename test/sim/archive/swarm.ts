@@ -1,9 +1,9 @@
 /** The flavour in which clusters have the option `backup`. */
-import { cluster, platform } from '../lists/swarm.js';
-import type { Random } from '../random.js';
-import type { Swarm } from '../swarm.js';
-import type { Outage } from './bucket.js';
-import { DISASTERS, type Disaster } from './disasters.js';
+import { cluster, platform } from '../lists/swarm.ts';
+import type { Random } from '../random.ts';
+import type { Swarm } from '../swarm.ts';
+import type { Outage } from './bucket.ts';
+import { DISASTERS, type Disaster } from './disasters.ts';
 
 /** What the archive of one schedule is like, and what happens to those who use it. */
 export interface ArchiveSwarm {

@@ -3,8 +3,8 @@
  * which know only one cluster with one history.
  */
 
-import { codeOf, messageOf } from '../../../src/base/kinds.js';
-import { Archive, type Plan } from '../../../src/cluster/archive/archive.js';
+import { codeOf, messageOf } from '../../../src/base/kinds.ts';
+import { Archive, type Plan } from '../../../src/cluster/archive/archive.ts';
 import {
   compareEntryIds,
   type Manifest,
@@ -12,24 +12,24 @@ import {
   objectsIn,
   partsIn,
   type Timeline,
-} from '../../../src/cluster/archive/layout.js';
-import { SILENT_INTERVALS, writerOf } from '../../../src/cluster/archive/one-writer.js';
-import type { OpenArchive } from '../../../src/cluster/archive/thread.js';
-import { upkeepMsOf } from '../../../src/cluster/backup/uploads.js';
-import type { WorkerEvent } from '../../../src/cluster/protocol.js';
-import type { BootstrapRecord } from '../../../src/disk/identity.js';
-import type { WorkerSettings } from '../../../src/options/open.js';
-import type { Entry, EntryId, Term } from '../../../src/raft/types.js';
-import { check } from '../checkers/violation.js';
-import type { Peer } from '../peer.js';
-import type { Process } from '../process.js';
-import type { VirtualStateMachine } from '../state-machine.js';
-import type { World } from '../world.js';
-import { Audit, type Finding } from './audit.js';
-import { Bucket, DENIED, type Sender } from './bucket.js';
-import { type Histories, textOf } from './histories.js';
-import { clusterOf, type Store, storeOf } from './stores.js';
-import type { ArchiveSwarm } from './swarm.js';
+} from '../../../src/cluster/archive/layout.ts';
+import { SILENT_INTERVALS, writerOf } from '../../../src/cluster/archive/one-writer.ts';
+import type { OpenArchive } from '../../../src/cluster/archive/thread.ts';
+import { upkeepMsOf } from '../../../src/cluster/backup/uploads.ts';
+import type { WorkerEvent } from '../../../src/cluster/protocol.ts';
+import type { BootstrapRecord } from '../../../src/disk/identity.ts';
+import type { WorkerSettings } from '../../../src/options/open.ts';
+import type { Entry, EntryId, Term } from '../../../src/raft/types.ts';
+import { check } from '../checkers/violation.ts';
+import type { Peer } from '../peer.ts';
+import type { Process } from '../process.ts';
+import type { VirtualStateMachine } from '../state-machine.ts';
+import type { World } from '../world.ts';
+import { Audit, type Finding } from './audit.ts';
+import { Bucket, DENIED, type Sender } from './bucket.ts';
+import { type Histories, textOf } from './histories.ts';
+import { clusterOf, type Store, storeOf } from './stores.ts';
+import type { ArchiveSwarm } from './swarm.ts';
 
 /** How often the processes are looked at. */
 const LOOK_MS = 50;

@@ -1,5 +1,5 @@
-import type { HardState, MemberId, Message, Term } from '../../../src/raft/types.js';
-import { check } from './violation.js';
+import type { HardState, MemberId, Message, Term } from '../../../src/raft/types.ts';
+import { check } from './violation.ts';
 
 /** The elections of one shard, over all runs of all peers. */
 export class Elections {

@@ -1,4 +1,4 @@
-import { check } from './violation.js';
+import { check } from './violation.ts';
 
 /** An `RPUSH` of one unique element. */
 export interface Push {

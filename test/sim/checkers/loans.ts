@@ -1,8 +1,8 @@
-import type { ShardDriver } from '../../../src/cluster/shard/shard-driver.js';
-import type { NativeLogs } from '../../../src/native/addon-log.js';
-import type { Process } from '../process.js';
-import type { Random } from '../random.js';
-import { check } from './violation.js';
+import type { ShardDriver } from '../../../src/cluster/shard/shard-driver.ts';
+import type { NativeLogs } from '../../../src/native/addon-log.ts';
+import type { Process } from '../process.ts';
+import type { Random } from '../random.ts';
+import { check } from './violation.ts';
 
 /** The next maintenance pass closes a lane that has no commit page. Without traffic that takes 400 ms, on a clock that may be slow. */
 const MAINTENANCE_MS = 550;

@@ -1,6 +1,6 @@
-import { generationOf } from '../../../src/raft/partial/generation.js';
-import type { EntryId, LogIndex, MemberId, Term } from '../../../src/raft/types.js';
-import { check } from './violation.js';
+import { generationOf } from '../../../src/raft/partial/generation.ts';
+import type { EntryId, LogIndex, MemberId, Term } from '../../../src/raft/types.ts';
+import { check } from './violation.ts';
 
 /** An entry that was applied, and what it led to. */
 export interface Applied {

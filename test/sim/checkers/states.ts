@@ -1,5 +1,5 @@
-import type { NativeHandle } from '../../../src/native/addon.js';
-import { check } from './violation.js';
+import type { NativeHandle } from '../../../src/native/addon.ts';
+import { check } from './violation.ts';
 
 /** Returns the result of a read, or undefined if the handle refuses it. */
 type Probe = (handle: NativeHandle<string>) => unknown;

@@ -1,10 +1,10 @@
 /** Checks a "safe to stop" answer against the connections and logs that really exist (rules C17 and C20). */
-import { votersOf } from '../../../src/raft/configuration.js';
-import { majority } from '../../../src/raft/quorum.js';
-import type { MemberId } from '../../../src/raft/types.js';
-import type { Peer } from '../peer.js';
-import type { World } from '../world.js';
-import { check } from './violation.js';
+import { votersOf } from '../../../src/raft/configuration.ts';
+import { majority } from '../../../src/raft/quorum.ts';
+import type { MemberId } from '../../../src/raft/types.ts';
+import type { Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import { check } from './violation.ts';
 
 /**
  * `answer` has allowed `peer` to stop. In each shard whose other running voters are a majority, a majority must be pairwise

@@ -1,10 +1,10 @@
 /** Deliberate defects in rule H9. Native code cannot be replaced, so they change the indexes in the frames that it reads. */
 
-import { decodeStreamFrame } from '../../../src/cluster/partial/events/event-stream.js';
-import { ShardSet } from '../../../src/cluster/worker/shard-set.js';
-import { FrameKind } from '../../../src/net/codec/frame.js';
-import { hostingOf } from '../../../src/raft/partial/partial-hosting.js';
-import { type Defect, replace } from '../defect.js';
+import { decodeStreamFrame } from '../../../src/cluster/partial/events/event-stream.ts';
+import { ShardSet } from '../../../src/cluster/worker/shard-set.ts';
+import { FrameKind } from '../../../src/net/codec/frame.ts';
+import { hostingOf } from '../../../src/raft/partial/partial-hosting.ts';
+import { type Defect, replace } from '../defect.ts';
 
 /** The tags of `native/src/keyspace/changes/partial/item.rs`. */
 const Tag = { subscribe: 4, end: 10, resume: 13 } as const;

@@ -1,6 +1,6 @@
 /** The checker of rule H9: which messages a subscriber has to receive. */
-import type { LogIndex } from '../../../src/raft/types.js';
-import { check } from '../checkers/violation.js';
+import type { LogIndex } from '../../../src/raft/types.ts';
+import { check } from '../checkers/violation.ts';
 
 /** A committed message. Its text is unique. */
 export interface Published {

@@ -1,10 +1,10 @@
 /** Subscribers in simulated clusters with partial replication (rule H9). */
 import { expect, it } from 'vitest';
-import { variants } from '../../support/effort.js';
-import type { Peer } from '../peer.js';
-import { finishMessages, reportOf, runSchedule } from '../schedule.js';
-import { repeatable, UNTIMED } from '../search.js';
-import { World } from '../world.js';
+import { variants } from '../../support/effort.ts';
+import type { Peer } from '../peer.ts';
+import { finishMessages, reportOf, runSchedule } from '../schedule.ts';
+import { repeatable, UNTIMED } from '../search.ts';
+import { World } from '../world.ts';
 
 it.each(variants(['pubSubWithDisconnects'], ['pubSubDuringMoves', 'pubSubOnBorrowedShards']))(
   'delivers each message once and in order: %s',

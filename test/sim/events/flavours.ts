@@ -1,8 +1,8 @@
 /** The kinds of schedules in which processes publish and subscribe (rule H9). */
 
-import { moves } from '../partial-swarm.js';
-import type { Random } from '../random.js';
-import { only, type Swarm } from '../swarm.js';
+import { moves } from '../partial-swarm.ts';
+import type { Random } from '../random.ts';
+import { only, type Swarm } from '../swarm.ts';
 
 /** Leaders change, and shards move and are dropped, while processes crash and are cut off. */
 export const pubSubDuringMoves = (random: Random) => {

@@ -1,10 +1,10 @@
 /** Schedules with events (rule H9). The journals, outlets and subscribers are the native ones. */
-import { shardOfSlot } from '../../../src/engine/router.js';
-import { native } from '../../../src/native/addon.js';
-import type { LogIndex, MemberId } from '../../../src/raft/types.js';
-import type { Peer } from '../peer.js';
-import type { World } from '../world.js';
-import { MessageLog } from './deliveries.js';
+import { shardOfSlot } from '../../../src/engine/router.ts';
+import { native } from '../../../src/native/addon.ts';
+import type { LogIndex, MemberId } from '../../../src/raft/types.ts';
+import type { Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import { MessageLog } from './deliveries.ts';
 
 /** Each transaction that publishes a message also appends it to this list. So the checker needs no event to know the order. */
 export const MESSAGES_KEY = 'messages';

@@ -1,7 +1,7 @@
 import { closeSync } from 'node:fs';
-import { native } from '../../../src/native/addon.js';
-import type { Waiter, WakeUps } from '../../../src/native/wake-up-socket.js';
-import type { Process } from '../process.js';
+import { native } from '../../../src/native/addon.ts';
+import type { Waiter, WakeUps } from '../../../src/native/wake-up-socket.ts';
+import type { Process } from '../process.ts';
 
 type Registered = Parameters<WakeUps['close']>[0];
 

@@ -1,12 +1,12 @@
 /** Scenarios with full and hung disks (rules C20, E10 and X7). */
-import { TIMERS } from '../../../src/raft/limits.js';
-import { STORED_WITHIN_MS } from '../checkers/stops.js';
-import { check } from '../checkers/violation.js';
-import { DISK_TROUBLES, type DiskTrouble } from '../disk.js';
-import type { Peer } from '../peer.js';
-import type { Swarm } from '../swarm.js';
-import { scenario } from './scenarios.js';
-import type { Play, Script } from './script.js';
+import { TIMERS } from '../../../src/raft/limits.ts';
+import { STORED_WITHIN_MS } from '../checkers/stops.ts';
+import { check } from '../checkers/violation.ts';
+import { DISK_TROUBLES, type DiskTrouble } from '../disk.ts';
+import type { Peer } from '../peer.ts';
+import type { Swarm } from '../swarm.ts';
+import { scenario } from './scenarios.ts';
+import type { Play, Script } from './script.ts';
 
 /** Longer than the commit timeout of a leader whose own disk hangs (rule E10). */
 const OUTAGE_MS = 17_000;

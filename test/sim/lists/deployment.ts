@@ -1,20 +1,20 @@
 /** A platform that runs identical processes: it starts, closes and replaces them, and publishes their addresses. */
 import { cpSync } from 'node:fs';
-import { limits } from '../../../src/base/limits.js';
-import type { OpenAttempt } from '../../../src/cluster/app/open-attempt.js';
-import type { Failure } from '../../../src/cluster/protocol.js';
-import { splitAddress } from '../../../src/net/address.js';
-import type { PeerKind } from '../../../src/net/handshake.js';
-import type { LinkPeer } from '../../../src/net/link.js';
-import type { OpenOptions } from '../../../src/options/open.js';
-import { checkConnectedMajority } from '../checkers/stops.js';
-import { check } from '../checkers/violation.js';
-import type { Death } from '../disk.js';
-import { NEIGHBOUR_IDS, Peer } from '../peer.js';
-import type { World } from '../world.js';
-import { Lineage } from './lineage.js';
-import { NameServer } from './name-server.js';
-import type { ListSwarm } from './swarm.js';
+import { limits } from '../../../src/base/limits.ts';
+import type { OpenAttempt } from '../../../src/cluster/app/open-attempt.ts';
+import type { Failure } from '../../../src/cluster/protocol.ts';
+import { splitAddress } from '../../../src/net/address.ts';
+import type { PeerKind } from '../../../src/net/handshake.ts';
+import type { LinkPeer } from '../../../src/net/link.ts';
+import type { OpenOptions } from '../../../src/options/open.ts';
+import { checkConnectedMajority } from '../checkers/stops.ts';
+import { check } from '../checkers/violation.ts';
+import type { Death } from '../disk.ts';
+import { NEIGHBOUR_IDS, Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import { Lineage } from './lineage.ts';
+import { NameServer } from './name-server.ts';
+import type { ListSwarm } from './swarm.ts';
 
 /** The options in which the processes of a deployment can differ. */
 export interface Spec {

@@ -1,15 +1,15 @@
 /** Scenarios for the rules of identity (I5, I6 and I9): reused addresses, copied directories and killed pods. */
 import { readdirSync } from 'node:fs';
-import { HoldfastError } from '../../../src/base/errors.js';
-import { limits } from '../../../src/base/limits.js';
-import { lostName } from '../../../src/disk/lost-files.js';
-import { check } from '../checkers/violation.js';
-import type { VirtualLink } from '../link.js';
-import type { Peer } from '../peer.js';
-import type { Swarm } from '../swarm.js';
-import type { Neighbour } from './neighbour.js';
-import { LAG_MS, PLAIN, ROLL_CALL_MS, scenario, writeAmong } from './scenarios.js';
-import { Script } from './script.js';
+import { HoldfastError } from '../../../src/base/errors.ts';
+import { limits } from '../../../src/base/limits.ts';
+import { lostName } from '../../../src/disk/lost-files.ts';
+import { check } from '../checkers/violation.ts';
+import type { VirtualLink } from '../link.ts';
+import type { Peer } from '../peer.ts';
+import type { Swarm } from '../swarm.ts';
+import type { Neighbour } from './neighbour.ts';
+import { LAG_MS, PLAIN, ROLL_CALL_MS, scenario, writeAmong } from './scenarios.ts';
+import { Script } from './script.ts';
 
 type Three = [Peer, Peer, Peer];
 

@@ -1,12 +1,12 @@
 /** Checks the promise of a roll call (rule L6), and tells the other checkers which entries it has given up. */
-import type { Failure } from '../../../src/cluster/protocol.js';
-import { votersOf } from '../../../src/raft/configuration.js';
-import type { Entry, LogIndex, Term } from '../../../src/raft/types.js';
-import { check } from '../checkers/violation.js';
-import type { Peer } from '../peer.js';
-import type { Process } from '../process.js';
-import type { World } from '../world.js';
-import type { Deployment } from './deployment.js';
+import type { Failure } from '../../../src/cluster/protocol.ts';
+import { votersOf } from '../../../src/raft/configuration.ts';
+import type { Entry, LogIndex, Term } from '../../../src/raft/types.ts';
+import { check } from '../checkers/violation.ts';
+import type { Peer } from '../peer.ts';
+import type { Process } from '../process.ts';
+import type { World } from '../world.ts';
+import type { Deployment } from './deployment.ts';
 
 /** A roll call waits for this number of election timeouts, so it must notice a leader that is older (rule L2). */
 const ELECTION_TIMEOUTS = 10;

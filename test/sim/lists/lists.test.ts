@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { repetitions } from '../../support/effort.js';
-import { runSchedule } from '../schedule.js';
-import { explain, repeatable, search, UNTIMED } from '../search.js';
-import { DISK_SCENARIOS } from './bad-disks.js';
-import { IDENTITY_SCENARIOS } from './identity.js';
-import { LIST_SCENARIOS } from './scenarios.js';
-import { STALE_DNS_SCENARIOS } from './stale-dns.js';
+import { repetitions } from '../../support/effort.ts';
+import { runSchedule } from '../schedule.ts';
+import { explain, repeatable, search, UNTIMED } from '../search.ts';
+import { DISK_SCENARIOS } from './bad-disks.ts';
+import { IDENTITY_SCENARIOS } from './identity.ts';
+import { LIST_SCENARIOS } from './scenarios.ts';
+import { STALE_DNS_SCENARIOS } from './stale-dns.ts';
 
 describe('simulated deployments with a list of peers', UNTIMED, () => {
   it.each(['disklessRestarts', 'discovery'] as const)(

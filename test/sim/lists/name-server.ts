@@ -1,11 +1,11 @@
 /** The addresses that a platform gives to its processes, and the late answers of its DNS. */
-import { HoldfastError } from '../../../src/base/errors.js';
-import type { AddressReader } from '../../../src/cluster/discovery/addresses.js';
-import { formatAddress, splitAddress } from '../../../src/net/address.js';
-import type { Peer } from '../peer.js';
-import type { Process } from '../process.js';
-import type { World } from '../world.js';
-import type { ListSwarm } from './swarm.js';
+import { HoldfastError } from '../../../src/base/errors.ts';
+import type { AddressReader } from '../../../src/cluster/discovery/addresses.ts';
+import { formatAddress, splitAddress } from '../../../src/net/address.ts';
+import type { Peer } from '../peer.ts';
+import type { Process } from '../process.ts';
+import type { World } from '../world.ts';
+import type { ListSwarm } from './swarm.ts';
 
 /** The lag is real time, but the processes measure `listLagMs` with clocks that can be a tenth too fast. */
 const LAG_SHARE = 0.9;

@@ -2,13 +2,13 @@
  * A second application on the same platform. It has the same secret, and takes addresses from the same pool. Its data is
  * not checked, only which cluster its processes join (rule I5), and which copy of a directory continues (rule I6).
  */
-import type { Failure } from '../../../src/cluster/protocol.js';
-import { check } from '../checkers/violation.js';
-import type { Peer } from '../peer.js';
-import type { World } from '../world.js';
-import { Deployment, type Spec } from './deployment.js';
-import { Script } from './script.js';
-import type { ListSwarm } from './swarm.js';
+import type { Failure } from '../../../src/cluster/protocol.ts';
+import { check } from '../checkers/violation.ts';
+import type { Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import { Deployment, type Spec } from './deployment.ts';
+import { Script } from './script.ts';
+import type { ListSwarm } from './swarm.ts';
 
 /** Below this difference in served time, the wall clocks decide between two copies, and those can be wrong. */
 const CLOSE_CASE_MS = 12_000;

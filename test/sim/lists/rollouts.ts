@@ -1,5 +1,5 @@
 /** The orderly deployments of a platform that only waits for `open()` and `close()`. No call may fail in them. */
-import type { Play } from './script.js';
+import type { Play } from './script.ts';
 
 const SCALED_UP = 10;
 

@@ -1,10 +1,10 @@
 /** Runs a deployment from its first start, through faults or rollouts, until it has healed. */
-import { electorateOf } from '../../../src/raft/configuration.js';
-import type { Peer } from '../peer.js';
-import type { World } from '../world.js';
-import type { Deployment } from './deployment.js';
-import { Script } from './script.js';
-import { Troubles } from './troubles.js';
+import { electorateOf } from '../../../src/raft/configuration.ts';
+import type { Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import type { Deployment } from './deployment.ts';
+import { Script } from './script.ts';
+import { Troubles } from './troubles.ts';
 
 /** Returns the running processes, after the cluster has returned to its wanted state without an operator. */
 export async function runDeployment(world: World, deployment: Deployment): Promise<Peer[]> {

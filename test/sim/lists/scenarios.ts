@@ -1,12 +1,12 @@
 /** Fixed orders of faults for the rules of a roll call. Each one needs a coincidence that random faults meet too rarely. */
-import type { Message } from '../../../src/raft/types.js';
-import { check } from '../checkers/violation.js';
-import type { Peer } from '../peer.js';
-import { FAULTLESS } from '../stage.js';
-import type { Swarm } from '../swarm.js';
-import { ROLLOUTS } from './rollouts.js';
-import type { Script } from './script.js';
-import { type ListSwarm, QUICK } from './swarm.js';
+import type { Message } from '../../../src/raft/types.ts';
+import { check } from '../checkers/violation.ts';
+import type { Peer } from '../peer.ts';
+import { FAULTLESS } from '../stage.ts';
+import type { Swarm } from '../swarm.ts';
+import { ROLLOUTS } from './rollouts.ts';
+import type { Script } from './script.ts';
+import { type ListSwarm, QUICK } from './swarm.ts';
 
 type Three = [Peer, Peer, Peer];
 type Five = [...Three, Peer, Peer];

@@ -1,11 +1,11 @@
 /** The steps of rollouts and scenarios with a list of peers. */
-import { decodeText } from '../../../src/cluster/app/client.js';
-import type { Message } from '../../../src/raft/types.js';
-import { checkConnectedMajority, checkStoringMajority } from '../checkers/stops.js';
-import { check } from '../checkers/violation.js';
-import type { Peer } from '../peer.js';
-import type { World } from '../world.js';
-import type { Deployment, Spec } from './deployment.js';
+import { decodeText } from '../../../src/cluster/app/client.ts';
+import type { Message } from '../../../src/raft/types.ts';
+import { checkConnectedMajority, checkStoringMajority } from '../checkers/stops.ts';
+import { check } from '../checkers/violation.ts';
+import type { Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import type { Deployment, Spec } from './deployment.ts';
 
 /** The longest time that a cluster may need to open, close or heal, after the faults have ended. */
 const PATIENCE_MS = 40_000;

@@ -1,11 +1,11 @@
 /** Scenarios for orderly stops while DNS is out of date (rules C13 and C17 to C19). */
-import { TIMERS } from '../../../src/raft/limits.js';
-import { checkConnectedMajority } from '../checkers/stops.js';
-import { check } from '../checkers/violation.js';
-import type { Peer } from '../peer.js';
-import type { Swarm } from '../swarm.js';
-import { LAG_MS, scenario } from './scenarios.js';
-import type { Play, Script } from './script.js';
+import { TIMERS } from '../../../src/raft/limits.ts';
+import { checkConnectedMajority } from '../checkers/stops.ts';
+import { check } from '../checkers/violation.ts';
+import type { Peer } from '../peer.ts';
+import type { Swarm } from '../swarm.ts';
+import { LAG_MS, scenario } from './scenarios.ts';
+import type { Play, Script } from './script.ts';
 
 type Three = [Peer, Peer, Peer];
 

@@ -1,10 +1,10 @@
 /** The flavours in which processes start without a bootstrap record, and find each other by a list of peers. */
-import { TIMERS } from '../../../src/raft/limits.js';
-import type { Random } from '../random.js';
-import type { Swarm } from '../swarm.js';
-import { ROLLOUTS, restartInTurn } from './rollouts.js';
-import type { Play } from './script.js';
-import { TROUBLES, type Trouble } from './troubles.js';
+import { TIMERS } from '../../../src/raft/limits.ts';
+import type { Random } from '../random.ts';
+import type { Swarm } from '../swarm.ts';
+import { ROLLOUTS, restartInTurn } from './rollouts.ts';
+import type { Play } from './script.ts';
+import { TROUBLES, type Trouble } from './troubles.ts';
 
 /** What the deployment of one schedule is like. */
 export interface ListSwarm {

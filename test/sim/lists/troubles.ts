@@ -1,9 +1,9 @@
 /** The random faults of a deployment. The platform replaces each process that ends. */
-import { limits } from '../../../src/base/limits.js';
-import type { Death } from '../disk.js';
-import type { Peer } from '../peer.js';
-import type { World } from '../world.js';
-import type { Deployment } from './deployment.js';
+import { limits } from '../../../src/base/limits.ts';
+import type { Death } from '../disk.ts';
+import type { Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import type { Deployment } from './deployment.ts';
 
 const PROCESSES_MAX = 6;
 

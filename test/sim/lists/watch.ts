@@ -1,7 +1,7 @@
-import type { Run } from '../../../src/cluster/worker/run.js';
-import type { Peer } from '../peer.js';
-import type { World } from '../world.js';
-import type { Deployment } from './deployment.js';
+import type { Run } from '../../../src/cluster/worker/run.ts';
+import type { Peer } from '../peer.ts';
+import type { World } from '../world.ts';
+import type { Deployment } from './deployment.ts';
 
 /** Shows the checkers when a process bootstraps, joins or recovers a cluster, and when it votes in a roll call or wins one. */
 export function watchLineage(world: World, deployment: Deployment, peer: Peer, run: Run): void {

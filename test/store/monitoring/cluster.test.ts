@@ -5,10 +5,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { formatPrometheus, open, type Store, type StoreEvents } from 'holdfast';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { THRESHOLDS } from '../../../dist/status/problems.js';
-import { has } from '../../support/capabilities.js';
-import { Authority } from '../../support/certificates.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
+import { has } from '../../support/capabilities.ts';
+import { Authority } from '../../support/certificates.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
 
 const LONG = { timeout: 60_000 };
 const clusterOf = async (store: Store) => (await store.metrics()).cluster;

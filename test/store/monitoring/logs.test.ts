@@ -5,9 +5,9 @@ import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { reasonOfWaiting } from '../../../dist/status/opening.js';
 import { StoreEmitter } from '../../../dist/store/monitoring/emitter.js';
-import { printed, startInTest } from '../../cli/run-cli.js';
-import { SOON, Workers } from '../../cluster/sharing/workers.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { printed, startInTest } from '../../cli/run-cli.ts';
+import { SOON, Workers } from '../../cluster/sharing/workers.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 
 test('a rolling restart logs no warning, and neither does a transfer, but a sole remaining voter does', {
   timeout: 60_000,

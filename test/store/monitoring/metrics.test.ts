@@ -9,8 +9,8 @@ import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
 import { addDuration, histogramOf, newDurations } from '../../../dist/base/histogram.js';
 import { CommandCounts } from '../../../dist/commands/api/meter.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { redisVersion, startRedis } from '../../support/redis.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { redisVersion, startRedis } from '../../support/redis.ts';
 
 /** Returns the calls and the failures of each command. */
 async function callsOf(store: Store): Promise<Record<string, number[]>> {

@@ -5,11 +5,11 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { Notifier } from '../../../src/cli/serve/notifier.js';
-import type { StatusReport } from '../../../src/cli/status.js';
-import { type Running, run, start } from '../../cli/run-cli.js';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
+import { Notifier } from '../../../src/cli/serve/notifier.ts';
+import type { StatusReport } from '../../../src/cli/status.ts';
+import { type Running, run, start } from '../../cli/run-cli.ts';
+import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
 
 const LONG = { timeout: 90_000 };
 const eventually = <T>(read: () => T) => expect.poll(read, { timeout: 30_000 });

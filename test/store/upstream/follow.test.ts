@@ -3,11 +3,11 @@ import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
-import { ProcessCluster } from '../../support/processes.js';
-import { redisVersion, SERVERS } from '../../support/redis.js';
-import { keepWriting, nextFailure, startPrimary, until } from './support.js';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
+import { ProcessCluster } from '../../support/processes.ts';
+import { redisVersion, SERVERS } from '../../support/redis.ts';
+import { keepWriting, nextFailure, startPrimary, until } from './support.ts';
 
 const library = (name: string) =>
   `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)`;

@@ -6,12 +6,12 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
-import { repliesOf } from '../../resp-server/raw-client.js';
-import { clientOf, RESP, replicaOf } from '../../resp-server/replication/support.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
-import { redisVersion, SERVERS } from '../../support/redis.js';
-import { type Primary, startPrimary, until } from './support.js';
+import { repliesOf } from '../../resp-server/raw-client.ts';
+import { clientOf, RESP, replicaOf } from '../../resp-server/replication/support.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
+import { redisVersion, SERVERS } from '../../support/redis.ts';
+import { type Primary, startPrimary, until } from './support.ts';
 
 const fails = (call: Promise<unknown>, code: string) => expect(call).rejects.toMatchObject({ code });
 const isReceiving = (store: Store) => until(() => store.upstream.status()?.progress?.bytes);

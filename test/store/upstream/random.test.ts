@@ -2,15 +2,15 @@
 import { open, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { native } from '../../../dist/native/addon.js';
-import { nameOf, type Request } from '../../differential/families/family.js';
-import { FAMILIES } from '../../differential/families/index.js';
-import { REDIS_8_FAMILIES, trimsWith } from '../../differential/families/redis-8.js';
-import { Generator } from '../../differential/generate.js';
-import { TestCluster } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
-import { SeededRandom } from '../../support/random.js';
-import { kindOf, redisVersion, SERVERS } from '../../support/redis.js';
-import { keepWriting, type Primary, startPrimary, until } from './support.js';
+import { nameOf, type Request } from '../../differential/families/family.ts';
+import { FAMILIES } from '../../differential/families/index.ts';
+import { REDIS_8_FAMILIES, trimsWith } from '../../differential/families/redis-8.ts';
+import { Generator } from '../../differential/generate.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
+import { SeededRandom } from '../../support/random.ts';
+import { kindOf, redisVersion, SERVERS } from '../../support/redis.ts';
+import { keepWriting, type Primary, startPrimary, until } from './support.ts';
 
 const SEED = Number(process.env.HOLDFAST_SEED ?? 1);
 const SPLIT = /^(DEL|UNLINK|MSET|MSETNX|MSETEX)$/i;

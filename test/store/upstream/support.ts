@@ -4,8 +4,8 @@ import type { Store } from 'holdfast';
 import { diffRdb } from 'holdfast/rdb';
 import { Redis } from 'ioredis';
 import { vi } from 'vitest';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { startRedis } from '../../support/redis.js';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { startRedis } from '../../support/redis.ts';
 
 /** Starts a server with a client. */
 export async function startPrimary(flags: readonly string[] = [], program = 'redis-server', port?: number) {

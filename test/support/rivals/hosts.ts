@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePort } from '../ports.js';
-import { kill, type Running, startProgram } from '../program.js';
-import { until } from '../until.js';
+import { freePort } from '../ports.ts';
+import { kill, type Running, startProgram } from '../program.ts';
+import { until } from '../until.ts';
 
 const LOG_TAIL_CHARACTERS = 400;
 /** The torture reads all of its keys with one command. */

@@ -1,6 +1,6 @@
 /** A real Redis Cluster, for tests and for benchmarks. */
-import { type Address, ServerHosts } from './hosts.js';
-import { RedisServer, type ServerSetup } from './redis-server.js';
+import { type Address, ServerHosts } from './hosts.ts';
+import { RedisServer, type ServerSetup } from './redis-server.ts';
 
 /** The number of hash slots. */
 export const SLOTS = 16_384;

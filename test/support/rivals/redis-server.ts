@@ -2,8 +2,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathOf, toolOf } from '../redis.js';
-import type { Address, ServerHosts } from './hosts.js';
+import { pathOf, toolOf } from '../redis.ts';
+import type { Address, ServerHosts } from './hosts.ts';
 
 /** No snapshots, and a new replica receives the data at once. */
 export const IN_MEMORY = [

@@ -1,8 +1,8 @@
 /** Redis or Valkey with Sentinel, for the torture and for benchmarks. */
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Address, ServerHosts } from './hosts.js';
-import { RedisServer, type ServerSetup } from './redis-server.js';
+import type { Address, ServerHosts } from './hosts.ts';
+import { RedisServer, type ServerSetup } from './redis-server.ts';
 
 /** The name by which clients ask the Sentinels for the primary. */
 export const GROUP = 'main';

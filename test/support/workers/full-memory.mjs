@@ -1,7 +1,7 @@
 /** Fills the memory that the process may have. Prints what became of each call, as JSON. The argument selects what is filled. */
 import { setImmediate } from 'node:timers/promises';
-import { RequestWriter } from '../../../src/cluster/entry-payload.js';
-import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.js';
+import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
+import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.ts';
 import { limitMemory, outcome } from './limited-memory.mjs';
 
 const SLACK_KB = 900_000;

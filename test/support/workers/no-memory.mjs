@@ -1,6 +1,6 @@
 /** Runs commands that need more memory than the process may have. Prints what became of each, as JSON. */
-import { RequestWriter } from '../../../src/cluster/entry-payload.js';
-import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.js';
+import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
+import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.ts';
 import { limitMemory, outcome } from './limited-memory.mjs';
 
 const SLACK_KB = 560_000;

@@ -7,9 +7,9 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { blocksOf, makeProject, ROOT } from '../../support/markdown.js';
-import { freePort } from '../../support/ports.js';
-import { type Running, startProgram } from '../../support/program.js';
+import { blocksOf, makeProject, ROOT } from '../../support/markdown.ts';
+import { freePort } from '../../support/ports.ts';
+import { type Running, startProgram } from '../../support/program.ts';
 
 /** Options for `expect.poll`. */
 export const WAIT = { timeout: 60_000, interval: 10 };

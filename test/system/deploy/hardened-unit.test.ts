@@ -4,11 +4,11 @@ import { uptime } from 'node:os';
 import { join } from 'node:path';
 import type { OpenOptions, StoreStatus } from 'holdfast';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { has, underFilter } from '../../support/capabilities.js';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import { PeerProcess, ProcessCluster } from '../../support/processes.js';
-import { startProgram } from '../../support/program.js';
+import { has, underFilter } from '../../support/capabilities.ts';
+import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import { PeerProcess, ProcessCluster } from '../../support/processes.ts';
+import { startProgram } from '../../support/program.ts';
 
 /** V8 itself needs `@pkey`. */
 const SERVICE = '@system-service @pkey';

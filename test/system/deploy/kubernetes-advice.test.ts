@@ -1,7 +1,7 @@
 /** Messages must make sense to an operator who only has `kubectl`. `npm run test:kubernetes` also follows their advice. */
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { freeAddress, TestCluster } from '../../support/cluster.js';
+import { freeAddress, TestCluster } from '../../support/cluster.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 const SOON = { timeout: 30_000 };

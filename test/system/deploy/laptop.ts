@@ -1,7 +1,7 @@
 /** A reader who follows a page with peers in several terminals of one machine. */
 import { expect } from 'vitest';
-import type { StatusReport } from '../../../src/cli/status.js';
-import { commandsOf, Guide, type Terminal, WAIT } from './guide.js';
+import type { StatusReport } from '../../../src/cli/status.ts';
+import { commandsOf, Guide, type Terminal, WAIT } from './guide.ts';
 
 /** Follows the commands of a page, and its comments such as `# Stop a and b with Ctrl-C.` */
 export class Laptop extends Guide {

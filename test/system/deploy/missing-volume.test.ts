@@ -1,9 +1,9 @@
 /** A store on a real overlay mount, which is what a container has without a volume. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { has, onOverlay } from '../../support/capabilities.js';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { startProgram } from '../../support/program.js';
+import { has, onOverlay } from '../../support/capabilities.ts';
+import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { startProgram } from '../../support/program.ts';
 
 test.runIf(has('overlay mounts'))(
   "a store warns once if its only copy is on a container's own file system",

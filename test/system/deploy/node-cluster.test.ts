@@ -3,11 +3,11 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { has } from '../../support/capabilities.js';
-import { freePeers } from '../../support/cluster.js';
-import { freePort } from '../../support/ports.js';
-import { isAlive } from '../../support/processes.js';
-import { commandsOf, Guide, type Terminal, visit, WAIT } from './guide.js';
+import { has } from '../../support/capabilities.ts';
+import { freePeers } from '../../support/cluster.ts';
+import { freePort } from '../../support/ports.ts';
+import { isAlive } from '../../support/processes.ts';
+import { commandsOf, Guide, type Terminal, visit, WAIT } from './guide.ts';
 
 const LONG = { timeout: 120_000 };
 const [START = '', VISIT = ''] = commandsOf('node:cluster');

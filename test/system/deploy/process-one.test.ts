@@ -2,12 +2,12 @@
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { childrenOf, killedAfterTest, printed, type Running } from '../../cli/run-cli.js';
-import { has } from '../../support/capabilities.js';
-import { freeAddress, temporaryDirectory } from '../../support/cluster.js';
-import { ROOT } from '../../support/markdown.js';
-import { startProgram } from '../../support/program.js';
-import { imageOf } from '../kubernetes/kubelet/images.js';
+import { childrenOf, killedAfterTest, printed, type Running } from '../../cli/run-cli.ts';
+import { has } from '../../support/capabilities.ts';
+import { freeAddress, temporaryDirectory } from '../../support/cluster.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { startProgram } from '../../support/program.ts';
+import { imageOf } from '../kubernetes/kubelet/images.ts';
 
 const UNSHARE = ['--user', '--map-root-user', '--pid', '--fork', '--kill-child'];
 const MAIN = join(ROOT, 'dist/cli/main.js');

@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
-import { has } from '../../support/capabilities.js';
-import { commandsOf, filesOf, visit, WAIT, whileCounting } from './guide.js';
-import { Laptop } from './laptop.js';
+import { has } from '../../support/capabilities.ts';
+import { commandsOf, filesOf, visit, WAIT, whileCounting } from './guide.ts';
+import { Laptop } from './laptop.ts';
 
 const LONG = { timeout: 240_000 };
 

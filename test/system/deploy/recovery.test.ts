@@ -1,9 +1,9 @@
 /** The commands of `docs/operations/recovery.md`, in their order, with a directory as the archive. */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { ROOT } from '../../support/markdown.js';
-import { redisVersion } from '../../support/redis.js';
-import { Laptop } from './laptop.js';
+import { ROOT } from '../../support/markdown.ts';
+import { redisVersion } from '../../support/redis.ts';
+import { Laptop } from './laptop.ts';
 
 const PAGE = 'operations/recovery.md';
 

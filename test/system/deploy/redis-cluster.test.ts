@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { writeSample } from '../../rdb/tools/remote/files.js';
-import { TestCluster } from '../../support/cluster.js';
-import { redisVersion } from '../../support/redis.js';
-import { type RedisCluster, startRedisCluster } from '../../support/rivals/redis-cluster.js';
-import { commandsOf, Guide } from './guide.js';
+import { writeSample } from '../../rdb/tools/remote/files.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { redisVersion } from '../../support/redis.ts';
+import { type RedisCluster, startRedisCluster } from '../../support/rivals/redis-cluster.ts';
+import { commandsOf, Guide } from './guide.ts';
 
 const LONG = { timeout: 120_000 };
 const LIBRARY =

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { deriveKeys } from '../../../dist/net/secret-keys.js';
 import { probePeer } from '../../../dist/net/status-client.js';
-import { run } from '../../cli/run-cli.js';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { assertEachWriteOnce, type HammerResult, PeerProcess } from '../../support/processes.js';
+import { run } from '../../cli/run-cli.ts';
+import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { assertEachWriteOnce, type HammerResult, PeerProcess } from '../../support/processes.ts';
 
 const OLD = 'the old secret,\nwhich has two lines';
 const NEW = 'the new secret of the peers';

@@ -1,8 +1,8 @@
 /** What supervisors, terminals and sandboxes need from `holdfast serve`. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { onInterrupt } from '../../../src/cli/common/interrupt.js';
-import { run, start } from '../../cli/run-cli.js';
-import { freeAddress, temporaryDirectory } from '../../support/cluster.js';
+import { onInterrupt } from '../../../src/cli/common/interrupt.ts';
+import { run, start } from '../../cli/run-cli.ts';
+import { freeAddress, temporaryDirectory } from '../../support/cluster.ts';
 
 const WAIT = { timeout: 14_000 };
 

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
-import { SECRET_VARIABLES } from '../../../src/cli/common/arguments.js';
-import { program } from '../../../src/cli/program.js';
-import { ROOT } from '../../support/markdown.js';
+import { SECRET_VARIABLES } from '../../../src/cli/common/arguments.ts';
+import { program } from '../../../src/cli/program.ts';
+import { ROOT } from '../../support/markdown.ts';
 
 const FILES = [
   ...['systemd/holdfast.service', 'systemd/holdfast.env', 'docker/Dockerfile', 'docker/compose.yaml'],

@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { has } from '../../support/capabilities.js';
-import { blocksOf, ROOT } from '../../support/markdown.js';
-import { commandsOf, Guide, type Terminal, WAIT } from './guide.js';
+import { has } from '../../support/capabilities.ts';
+import { blocksOf, ROOT } from '../../support/markdown.ts';
+import { commandsOf, Guide, type Terminal, WAIT } from './guide.ts';
 
 const PAGE = 'start/tutorial.md';
 const PORTS: Record<string, string> = { a: '3001', b: '3002', c: '3003' };

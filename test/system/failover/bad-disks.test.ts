@@ -1,10 +1,10 @@
 /** What probes, `safeToStop()` and errors say about full and hung disks (rule C20). */
 import type { Problem, StoreStatus } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { LIMITS } from '../../../src/raft/limits.js';
-import { Machines } from '../../chaos/machines.js';
-import { variants } from '../../support/effort.js';
-import { type PeerProcess, ProcessCluster } from '../../support/processes.js';
+import { LIMITS } from '../../../src/raft/limits.ts';
+import { Machines } from '../../chaos/machines.ts';
+import { variants } from '../../support/effort.ts';
+import { type PeerProcess, ProcessCluster } from '../../support/processes.ts';
 
 const PATIENT = { timeout: 30_000 };
 const HUNG_MS = 600_000;

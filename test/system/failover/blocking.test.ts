@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
+import { TestCluster } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
 
 const item = (popped: { item: string } | null): string | undefined => popped?.item;
 

@@ -2,7 +2,7 @@
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
+import { TestCluster } from '../../support/cluster.ts';
 
 const refusal = (work: () => unknown): HoldfastError => {
   try {

@@ -1,8 +1,8 @@
 /** Runs the command suites on a follower in a three-peer cluster, so calls go through the leader and the log. */
 import { describe } from 'vitest';
-import { describeCommands } from '../../commands/suite/index.js';
-import { surfaceOf } from '../../commands/suite/subject.js';
-import { TestCluster } from '../../support/cluster.js';
+import { describeCommands } from '../../commands/suite/index.ts';
+import { surfaceOf } from '../../commands/suite/subject.ts';
+import { TestCluster } from '../../support/cluster.ts';
 
 describe('a follower in a three-peer cluster', () => {
   describeCommands(async () => {

@@ -1,6 +1,6 @@
 /** Transactions and locks while peers load snapshots and leaders change. */
 import { expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
+import { TestCluster } from '../../support/cluster.ts';
 
 test('watches and locks continue on a new leader that has loaded a snapshot', {
   timeout: 60_000,

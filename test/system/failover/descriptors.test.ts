@@ -7,11 +7,11 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { limits } from '../../../src/base/limits.js';
-import { startPrimary } from '../../store/upstream/support.js';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import { PeerProcess } from '../../support/processes.js';
+import { limits } from '../../../src/base/limits.ts';
+import { startPrimary } from '../../store/upstream/support.ts';
+import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import { PeerProcess } from '../../support/processes.ts';
 
 const LIMITED = ['sh', '-c', 'ulimit -n 256 && exec "$@"', 'sh'];
 const PATIENT = { timeout: 30_000 };

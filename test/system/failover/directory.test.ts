@@ -3,10 +3,10 @@ import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type HoldfastError, open } from 'holdfast';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ONE_SNAPSHOT, SOON } from '../../cluster/sharing/workers.js';
-import { has } from '../../support/capabilities.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { PeerProcess } from '../../support/processes.js';
+import { ONE_SNAPSHOT, SOON } from '../../cluster/sharing/workers.ts';
+import { has } from '../../support/capabilities.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { PeerProcess } from '../../support/processes.ts';
 
 let directory: ReturnType<typeof temporaryDirectory>;
 beforeEach(() => {

@@ -14,8 +14,8 @@ import {
 import { shardOfSlot } from '../../../dist/engine/router.js';
 import { native } from '../../../dist/native/addon.js';
 import { loadFile } from '../../../dist/rdb/index.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG, variants } from '../../support/effort.js';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG, variants } from '../../support/effort.ts';
 
 describe('digest comparisons', () => {
   test('name the peer that differs from a majority', () => {

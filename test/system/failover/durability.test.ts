@@ -17,10 +17,10 @@ import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { Identity } from '../../../dist/disk/identity.js';
 import { readWatermark } from '../../../dist/disk/log-file.js';
-import { archived } from '../../cluster/archive/support.js';
-import { TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { variants } from '../../support/effort.js';
-import { PeerProcess, ProcessCluster } from '../../support/processes.js';
+import { archived } from '../../cluster/archive/support.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { variants } from '../../support/effort.ts';
+import { PeerProcess, ProcessCluster } from '../../support/processes.ts';
 
 /** Runs a test with an empty directory. */
 async function inDirectory(run: (dir: string) => Promise<void>): Promise<void> {

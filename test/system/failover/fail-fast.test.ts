@@ -1,8 +1,8 @@
 /** The `failFast` option. Without it, the rejected calls would outlast the tests. */
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { TestCluster } from '../../support/cluster.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 const options = { failFast: true, timeoutMs: 600_000 };
 

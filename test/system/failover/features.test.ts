@@ -1,9 +1,9 @@
 /** Scripts, transactions, locks and feeds together, while a leader dies or a snapshot arrives. */
 import { type HoldfastError, open, type Store, type StoreStatus } from 'holdfast';
 import { expect, test, vi } from 'vitest';
-import { take } from '../../commands/feeds/support.js';
-import { IS_LONG } from '../../support/effort.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { take } from '../../commands/feeds/support.ts';
+import { IS_LONG } from '../../support/effort.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 

@@ -5,10 +5,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { RawClient } from '../../resp-server/raw-client.js';
-import { TestCluster } from '../../support/cluster.js';
-import { repetitions } from '../../support/effort.js';
-import { SeededRandom } from '../../support/random.js';
+import { RawClient } from '../../resp-server/raw-client.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { repetitions } from '../../support/effort.ts';
+import { SeededRandom } from '../../support/random.ts';
 
 const REASON = new Error('given up');
 

@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { pathToFileURL } from 'node:url';
 import { Keyspace, open, openShared, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
-import { freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.js';
+import { freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 
 /** Runs a program that uses the package, and returns its output. It has to end by itself. */
 const run = (program: string, env = process.env): string => {

@@ -1,13 +1,13 @@
 /** Real processes are killed and paused under load. No acknowledged write is lost, and none is applied twice. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { repetitions } from '../../support/effort.js';
+import { repetitions } from '../../support/effort.ts';
 import {
   assertEachWriteOnce,
   assertNothingLost,
   type HammerResult,
   ProcessCluster,
-} from '../../support/processes.js';
+} from '../../support/processes.ts';
 
 test.each([
   ['', '', 'no acknowledged write'],

@@ -1,8 +1,8 @@
 /** A multi-megabyte value causes no leader change, because it is sent in parts (rules G3, G4, X6). */
 import { describe, expect, test } from 'vitest';
-import { Machines } from '../../chaos/machines.js';
-import { IS_LONG } from '../../support/effort.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { Machines } from '../../chaos/machines.ts';
+import { IS_LONG } from '../../support/effort.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 const MiB = 1024 * 1024;
 /** The shortest election timeout. */

@@ -3,10 +3,10 @@ import { cpSync, renameSync, rmSync } from 'node:fs';
 import { open, type Store, type StoreStatus } from 'holdfast';
 import { Redis } from 'ioredis';
 import { describe, expect, test } from 'vitest';
-import { run } from '../../cli/run-cli.js';
-import { type ClusterOptions, freeAddress, TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG, variants } from '../../support/effort.js';
-import { PeerProcess, ProcessCluster } from '../../support/processes.js';
+import { run } from '../../cli/run-cli.ts';
+import { type ClusterOptions, freeAddress, TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG, variants } from '../../support/effort.ts';
+import { PeerProcess, ProcessCluster } from '../../support/processes.ts';
 
 const PATIENT = { timeout: 20_000 };
 const HOUR = { ttlMs: 3_600_000 };

@@ -1,8 +1,8 @@
 /** Networks that drop packets, with real TCP retransmissions (rule G8). */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { Machines } from '../../chaos/machines.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { Machines } from '../../chaos/machines.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 test.skipIf(!Machines.areSupported())(
   'a peer reconnects after a partition instead of waiting for TCP, but not after a pause (needs namespaces and nft)',

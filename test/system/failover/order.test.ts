@@ -3,7 +3,7 @@
  * on another peer, and peers can compare their data piece by piece.
  */
 import { describe, expect, test } from 'vitest';
-import { ProcessCluster } from '../../support/processes.js';
+import { ProcessCluster } from '../../support/processes.ts';
 
 const PATIENCE_MS = 20_000;
 

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Store } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import { TestCluster } from '../../support/cluster.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { TestCluster } from '../../support/cluster.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 /** Counts up on a store until told to stop. */
 const writer = (store: Store) => {

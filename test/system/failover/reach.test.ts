@@ -1,8 +1,8 @@
 /** What a peer can see and reach after a full cluster restart, and when one connection between two peers fails. */
 import { open, type Store } from 'holdfast';
 import { expect, test } from 'vitest';
-import { cutter } from '../../rdb/tools/remote/cutter.js';
-import { freePeers, TestCluster } from '../../support/cluster.js';
+import { cutter } from '../../rdb/tools/remote/cutter.ts';
+import { freePeers, TestCluster } from '../../support/cluster.ts';
 
 const proxyOf = (address = '') => cutter(address, 'up', Number.POSITIVE_INFINITY);
 

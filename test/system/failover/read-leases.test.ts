@@ -3,9 +3,9 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { beforeAll, describe, expect, test, vi } from 'vitest';
-import { RawClient, request } from '../../resp-server/raw-client.js';
-import { TestCluster } from '../../support/cluster.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { RawClient, request } from '../../resp-server/raw-client.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
 /** On a busy machine, a follower can be late, and is then without a lease for up to 32 s (rule F7). */

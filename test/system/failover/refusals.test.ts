@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { writeRdb } from '../../../dist/rdb/tools/index.js';
-import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.js';
-import { recordTimers } from '../../support/timers.js';
+import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../../support/cluster.ts';
+import { recordTimers } from '../../support/timers.ts';
 
 describe('options', () => {
   const peers = { a: '127.0.0.1:7600', b: '127.0.0.1:7601', c: '127.0.0.1:7602' };

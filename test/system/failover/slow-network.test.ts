@@ -1,8 +1,8 @@
 /** Real stores with the default timers, on connections that are too slow for a lease (rule E13). */
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
-import { openProxy } from '../../net/proxies.js';
-import { freePeers } from '../../support/cluster.js';
+import { openProxy } from '../../net/proxies.ts';
+import { freePeers } from '../../support/cluster.ts';
 
 const ROUND_TRIP_MS = 200;
 

@@ -1,8 +1,8 @@
 /** Slow commands and disks neither depose a live leader nor prevent replacing a dead one (rules E2, E10, G4). */
 import { describe, expect, test } from 'vitest';
-import { Machines } from '../../chaos/machines.js';
-import { IS_LONG, repetitions } from '../../support/effort.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { Machines } from '../../chaos/machines.ts';
+import { IS_LONG, repetitions } from '../../support/effort.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 describe('a command that takes longer than an election timeout', () => {
   const filled = async (): Promise<ProcessCluster> => {

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test, vi } from 'vitest';
-import { freePeers, temporaryDirectory } from '../../support/cluster.js';
-import { IS_LONG, variants } from '../../support/effort.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { IS_LONG, variants } from '../../support/effort.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 test('a cluster without directories compacts its logs and writes no file', async () => {
   const peers = await freePeers(['a', 'b', 'c']);

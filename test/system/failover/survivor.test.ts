@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { expect, test, vi } from 'vitest';
-import { run } from '../../cli/run-cli.js';
-import { temporaryDirectory } from '../../support/cluster.js';
-import { ProcessCluster } from '../../support/processes.js';
+import { run } from '../../cli/run-cli.ts';
+import { temporaryDirectory } from '../../support/cluster.ts';
+import { ProcessCluster } from '../../support/processes.ts';
 
 vi.setConfig({ testTimeout: 90_000 });
 

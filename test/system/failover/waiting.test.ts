@@ -1,7 +1,7 @@
 /** Blocking calls in separate processes, while other processes are killed or a snapshot replaces the log. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
-import { ProcessCluster } from '../../support/processes.js';
+import { ProcessCluster } from '../../support/processes.ts';
 
 /** Longest time for what has to happen: an election, or a snapshot on its way. */
 const PATIENCE_MS = 20_000;

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { createInterface } from 'node:readline';
-import type { ApiObject } from './objects.js';
+import type { ApiObject } from './objects.ts';
 
 export const API_PORT = 8001;
 const API = `http://127.0.0.1:${API_PORT}`;

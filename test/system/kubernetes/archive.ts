@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
-import { S3_ENV, S3Server } from '../../support/s3.js';
-import { HOST_IP } from './host.js';
+import { S3_ENV, S3Server } from '../../support/s3.ts';
+import { HOST_IP } from './host.ts';
 
 /** Starts SeaweedFS, which runs until the end of the test. Returns the variables for an archive in it. */
 export async function startArchive(): Promise<Record<string, string>> {

@@ -1,6 +1,6 @@
 /** The arguments of `npm run test:kubernetes`. */
 import { parseArgs } from 'node:util';
-import { SUITES, type Suite } from './suites.js';
+import { SUITES, type Suite } from './suites.ts';
 
 const USAGE = `usage: npm run test:kubernetes -- [--max-pause SECONDS] [SUITE | CASE | SUITE:CASE]...
 

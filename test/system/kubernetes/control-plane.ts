@@ -2,9 +2,9 @@
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { API_PORT, exists, request } from './api.js';
-import { HOST_IP, sh, startDaemon, WORK_DIR } from './host.js';
-import { waitUntil } from './wait.js';
+import { API_PORT, exists, request } from './api.ts';
+import { HOST_IP, sh, startDaemon, WORK_DIR } from './host.ts';
+import { waitUntil } from './wait.ts';
 
 const START_SECONDS = 180;
 const TOKEN = randomUUID();

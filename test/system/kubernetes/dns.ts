@@ -2,8 +2,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePort } from '../../support/ports.js';
-import { allocateIp, BRIDGE, sh, startDaemon, WORK_DIR } from './host.js';
+import { freePort } from '../../support/ports.ts';
+import { allocateIp, BRIDGE, sh, startDaemon, WORK_DIR } from './host.ts';
 
 /** How long CoreDNS keeps an answer. */
 export const DNS_CACHE_SECONDS = 30;

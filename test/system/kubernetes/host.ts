@@ -2,8 +2,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../../support/markdown.js';
-import { startProgram } from '../../support/program.js';
+import { ROOT } from '../../support/markdown.ts';
+import { startProgram } from '../../support/program.ts';
 
 /** A tmpfs that disappears with the mount namespace. */
 export const WORK_DIR = '/run/cluster';

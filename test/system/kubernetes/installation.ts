@@ -1,14 +1,14 @@
 /** One of the shipped manifests in a namespace of its own, with its own nodes and name server. */
-import type { StatusReport } from '../../../src/cli/status.js';
-import { Watch } from './api.js';
-import { startArchive } from './archive.js';
-import { type Endpoint, PASSWORD } from './clients.js';
-import { createNamespace } from './control-plane.js';
-import { ClusterDns } from './dns.js';
-import { NodePool } from './kubelet/node-pool.js';
-import { type EndpointSlice, isReady, type Pod } from './objects.js';
-import type { App, Suite } from './suites.js';
-import { waitUntil } from './wait.js';
+import type { StatusReport } from '../../../src/cli/status.ts';
+import { Watch } from './api.ts';
+import { startArchive } from './archive.ts';
+import { type Endpoint, PASSWORD } from './clients.ts';
+import { createNamespace } from './control-plane.ts';
+import { ClusterDns } from './dns.ts';
+import { NodePool } from './kubelet/node-pool.ts';
+import { type EndpointSlice, isReady, type Pod } from './objects.ts';
+import type { App, Suite } from './suites.ts';
+import { waitUntil } from './wait.ts';
 
 /** The number of pods, and of voters, in each manifest. */
 export const REPLICAS = 3;

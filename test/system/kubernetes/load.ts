@@ -1,11 +1,11 @@
 /** A steady stream of writes through the Service, and the check that the acknowledged ones still exist. */
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../../../src/base/kinds.js';
-import { forgetPermittedLosses, type MajorityLoss } from '../../chaos/discovery/losses.js';
-import { type Call, History, isOk, nowMs } from '../../chaos/history.js';
-import type { Client } from './clients.js';
-import type { Installation } from './installation.js';
-import { waitUntil } from './wait.js';
+import { messageOf } from '../../../src/base/kinds.ts';
+import { forgetPermittedLosses, type MajorityLoss } from '../../chaos/discovery/losses.ts';
+import { type Call, History, isOk, nowMs } from '../../chaos/history.ts';
+import type { Client } from './clients.ts';
+import type { Installation } from './installation.ts';
+import { waitUntil } from './wait.ts';
 
 /** A write does not wait for the previous one, so this is also the resolution of the measured pauses. */
 const WRITE_EVERY_MS = 100;

@@ -8,8 +8,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { parseCommandLine } from './command-line.js';
-import { missingPrerequisites } from './prerequisites.js';
+import { parseCommandLine } from './command-line.ts';
+import { missingPrerequisites } from './prerequisites.ts';
 
 /** `setpriv` kills `unshare` when this process exits, and `unshare` then kills process 1 of the namespace. */
 const ISOLATED = '--pdeathsig KILL unshare --net --mount --pid --fork --kill-child --mount-proc tini --';

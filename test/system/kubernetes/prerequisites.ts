@@ -1,10 +1,10 @@
 /** Finds out what the tests need and this machine does not have. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { succeeds } from '../../support/capabilities.js';
-import { ROOT } from '../../support/markdown.js';
-import { hasS3 } from '../../support/s3.js';
-import type { Suite } from './suites.js';
+import { succeeds } from '../../support/capabilities.ts';
+import { ROOT } from '../../support/markdown.ts';
+import { hasS3 } from '../../support/s3.ts';
+import type { Suite } from './suites.ts';
 
 const CONTROL_PLANE = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kubectl'];
 const PROGRAMS = [...CONTROL_PLANE, 'coredns', 'ip', 'tini'];

@@ -1,17 +1,17 @@
 /** Starts the control plane, and runs the selected suites. `main.ts` starts this program in namespaces of its own. */
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { messageOf } from '../../../src/base/kinds.js';
-import { checkAdmission } from './cases/admission.js';
-import type { Case } from './cases/case.js';
-import { firstStart } from './cases/first-start.js';
-import { parseCommandLine } from './command-line.js';
-import { startControlPlane } from './control-plane.js';
-import { LOG_DIR, prepareHost } from './host.js';
-import { Installation } from './installation.js';
-import { provisionVolumes } from './kubelet/volumes.js';
-import { Load } from './load.js';
-import type { Suite } from './suites.js';
+import { messageOf } from '../../../src/base/kinds.ts';
+import { checkAdmission } from './cases/admission.ts';
+import type { Case } from './cases/case.ts';
+import { firstStart } from './cases/first-start.ts';
+import { parseCommandLine } from './command-line.ts';
+import { startControlPlane } from './control-plane.ts';
+import { LOG_DIR, prepareHost } from './host.ts';
+import { Installation } from './installation.ts';
+import { provisionVolumes } from './kubelet/volumes.ts';
+import { Load } from './load.ts';
+import type { Suite } from './suites.ts';
 
 // Outside of the namespaces, the setup would hide /run and add a bridge to the real network.
 if (process.ppid !== 1 || readFileSync('/proc/1/comm', 'utf8') !== 'tini\n' || process.pid !== 2)

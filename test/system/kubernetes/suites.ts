@@ -1,9 +1,9 @@
 /** Which cases run with which manifest. */
-import type { Case } from './cases/case.js';
-import { oneDeadNode, staleDns, twoDeadNodes } from './cases/failures.js';
-import { deleteAll, drain, restart, rotateSecret, scale, sharedNode, undo } from './cases/maintenance.js';
-import { recover, restore } from './cases/recovery.js';
-import { type Client, ListClient, OrderClient } from './clients.js';
+import type { Case } from './cases/case.ts';
+import { oneDeadNode, staleDns, twoDeadNodes } from './cases/failures.ts';
+import { deleteAll, drain, restart, rotateSecret, scale, sharedNode, undo } from './cases/maintenance.ts';
+import { recover, restore } from './cases/recovery.ts';
+import { type Client, ListClient, OrderClient } from './clients.ts';
 
 /** A shipped manifest that runs pods. */
 export interface App {

@@ -1,4 +1,4 @@
-import { until } from '../../support/until.js';
+import { until } from '../../support/until.ts';
 
 /** Kubernetes acts within seconds, so faster polling would only take CPU time from the pods. */
 const POLL_MS = 500;

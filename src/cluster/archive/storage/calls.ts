@@ -1,10 +1,10 @@
 /** Timeouts and cancellation for requests, shared by the S3 and directory backends. */
 
-import { tagged } from '../../../base/error-tags.js';
-import { HoldfastError } from '../../../base/errors.js';
-import { clearTimeout, setTimeout } from '../../../base/timers.js';
-import { untilAborted } from '../../../base/wait.js';
-import { isObjectName } from './storage.js';
+import { tagged } from '../../../base/error-tags.ts';
+import { HoldfastError } from '../../../base/errors.ts';
+import { clearTimeout, setTimeout } from '../../../base/timers.ts';
+import { untilAborted } from '../../../base/wait.ts';
+import { isObjectName } from './storage.ts';
 
 /** Transferring this many bytes adds one base timeout to a request's time limit. */
 const BYTES_PER_TIMEOUT = 4 * 1024 * 1024;

@@ -1,14 +1,14 @@
 /** File operations for a directory in which someone else may have placed links, pipes, devices or huge files. */
 import { lstat, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { rethrowBug } from '../../../base/bugs.js';
-import { isError } from '../../../base/kinds.js';
+import { rethrowBug } from '../../../base/bugs.ts';
+import { isError } from '../../../base/kinds.ts';
 import {
   type PinnedDirectory,
   pinDirectory,
   READ_WITHOUT_WAITING,
   withoutFollowing,
-} from '../../../platform/files.js';
+} from '../../../platform/files.ts';
 
 /** Why {@link readRegularFile} has not read a file. */
 export type Unread = 'link' | 'special' | 'tooLarge';

@@ -3,23 +3,23 @@ import { randomUUID } from 'node:crypto';
 import type { Dirent, Stats } from 'node:fs';
 import { link, lstat, opendir, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { logBug, rethrowBug } from '../../../base/bugs.js';
-import { HoldfastError } from '../../../base/errors.js';
-import { codeOf, isError, messageOf } from '../../../base/kinds.js';
-import { Headroom } from '../../../disk/log-headroom.js';
-import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../../platform/files.js';
+import { logBug, rethrowBug } from '../../../base/bugs.ts';
+import { HoldfastError } from '../../../base/errors.ts';
+import { codeOf, isError, messageOf } from '../../../base/kinds.ts';
+import { Headroom } from '../../../disk/log-headroom.ts';
+import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../../platform/files.ts';
 import {
   isGranted,
   linkText,
   mayWriteBeside,
   otherOwnerText,
   shareWithGroup,
-} from '../../../platform/ownership.js';
-import { mkdirPrivate, writePrivate } from '../../../platform/private-files.js';
-import { type Call, Calls } from './calls.js';
-import { readRegularFile, withPinnedPaths } from './directory-files.js';
-import { Listing } from './listing.js';
-import { ARCHIVE_ID, METADATA_BYTES_MAX, type ObjectStorage, type StoredObject } from './storage.js';
+} from '../../../platform/ownership.ts';
+import { mkdirPrivate, writePrivate } from '../../../platform/private-files.ts';
+import { type Call, Calls } from './calls.ts';
+import { readRegularFile, withPinnedPaths } from './directory-files.ts';
+import { Listing } from './listing.ts';
+import { ARCHIVE_ID, METADATA_BYTES_MAX, type ObjectStorage, type StoredObject } from './storage.ts';
 
 /**
  * The maximum number of concurrent system calls. A call on a hung mount blocks its thread until the mount recovers, and

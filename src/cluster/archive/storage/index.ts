@@ -1,9 +1,9 @@
-import { bucketOf } from '../../../options/archive-location.js';
-import type { StorageOptions } from '../../../options/backup.js';
-import { DirectoryStorage } from './directory.js';
-import { LISTED_MAX } from './listing.js';
-import { openBucket } from './s3.js';
-import type { ObjectStorage } from './storage.js';
+import { bucketOf } from '../../../options/archive-location.ts';
+import type { StorageOptions } from '../../../options/backup.ts';
+import { DirectoryStorage } from './directory.ts';
+import { LISTED_MAX } from './listing.ts';
+import { openBucket } from './s3.ts';
+import type { ObjectStorage } from './storage.ts';
 
 /** The time limit of a request without data. A transfer gets more time, in proportion to its size. */
 const TIMEOUT_MS = 20_000;

@@ -1,7 +1,7 @@
 /** Filters and limits what a storage lists, because anyone with write access to the archive chooses the names. */
-import { limits } from '../../../base/limits.js';
-import type { Calls } from './calls.js';
-import { isObjectName, type StoredObject } from './storage.js';
+import { limits } from '../../../base/limits.ts';
+import type { Calls } from './calls.ts';
+import { isObjectName, type StoredObject } from './storage.ts';
 
 /** The most entries in one listing. A busy shard stores 3.2 million log objects in a year at the default interval. */
 export const LISTED_MAX = 4_000_000;

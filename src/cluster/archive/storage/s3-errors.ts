@@ -1,5 +1,5 @@
 /** Classifies SDK errors as transient or permanent, and provides the remedy for permanent ones. */
-import { codeOf, isError, messageOf } from '../../../base/kinds.js';
+import { codeOf, isError, messageOf } from '../../../base/kinds.ts';
 
 /** The properties that the SDK adds to an error if the server has replied. `name` is then the error code of S3. */
 interface ServerError extends Error {

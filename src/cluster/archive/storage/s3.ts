@@ -2,13 +2,13 @@
 import { createHash, getFips } from 'node:crypto';
 import type { Readable } from 'node:stream';
 import type * as Sdk from '@aws-sdk/client-s3';
-import { HoldfastError, REDACTED } from '../../../base/errors.js';
-import { messageOf } from '../../../base/kinds.js';
-import { shortageOf } from '../../../base/shortage.js';
-import type { BucketLocation } from '../../../options/archive-location.js';
-import type { StorageOptions } from '../../../options/backup.js';
-import { type Call, Calls } from './calls.js';
-import { Listing } from './listing.js';
+import { HoldfastError, REDACTED } from '../../../base/errors.ts';
+import { messageOf } from '../../../base/kinds.ts';
+import { shortageOf } from '../../../base/shortage.ts';
+import type { BucketLocation } from '../../../options/archive-location.ts';
+import type { StorageOptions } from '../../../options/backup.ts';
+import { type Call, Calls } from './calls.ts';
+import { Listing } from './listing.ts';
 import {
   CHECK_ENDPOINT,
   flattenFields,
@@ -18,9 +18,9 @@ import {
   rejectsCredentials,
   remedyOf,
   statusOf,
-} from './s3-errors.js';
-import { checkSdk } from './sdk.js';
-import { METADATA_BYTES_MAX, type ObjectStorage, type StoredObject } from './storage.js';
+} from './s3-errors.ts';
+import { checkSdk } from './sdk.ts';
+import { METADATA_BYTES_MAX, type ObjectStorage, type StoredObject } from './storage.ts';
 
 /** S3 redirects from this region to that of the bucket. R2, MinIO and SeaweedFS accept it. */
 const DEFAULT_REGION = 'us-east-1';

@@ -1,8 +1,8 @@
 /** The SDK for S3 is an optional peer dependency. */
 import { createRequire } from 'node:module';
-import { HoldfastError } from '../../../base/errors.js';
-import { checkPackageVersion } from '../../../base/optional-packages.js';
-import { bucketOf } from '../../../options/archive-location.js';
+import { HoldfastError } from '../../../base/errors.ts';
+import { checkPackageVersion } from '../../../base/optional-packages.ts';
+import { bucketOf } from '../../../options/archive-location.ts';
 
 /**
  * Throws `NEEDS_PACKAGE` if the location `archive` needs the SDK and it is missing or too old. Does not load the SDK, which is

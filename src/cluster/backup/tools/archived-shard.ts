@@ -1,17 +1,17 @@
 /** Reads the entries of one shard from an archive, without executing them. */
 
-import { rethrowBug } from '../../../base/bugs.js';
-import { isError } from '../../../base/kinds.js';
-import type { RestorePoint } from '../../../disk/archive-origin.js';
-import type { ShardHistory, Span, Step } from '../../archive/history.js';
-import { compareEntryIds, newestEntryId, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.js';
-import { isDamage, unlessDamaged } from '../../archive/objects.js';
-import { completeTip } from '../../archive/restore-plan.js';
-import type { StoredTimeline, Timelines } from '../../archive/timelines.js';
-import { timeOf } from '../../entry-payload.js';
-import { type ListedEntry, listEntry } from '../../members/log-listing.js';
-import { checkEntry, damagedEntry, entriesOf } from '../replay.js';
-import { type Crossing, crossingsOf, type LogStep, type TimedEntry } from './crossings.js';
+import { rethrowBug } from '../../../base/bugs.ts';
+import { isError } from '../../../base/kinds.ts';
+import type { RestorePoint } from '../../../disk/archive-origin.ts';
+import type { ShardHistory, Span, Step } from '../../archive/history.ts';
+import { compareEntryIds, newestEntryId, OBJECT_BYTES, type SnapshotObject } from '../../archive/layout.ts';
+import { isDamage, unlessDamaged } from '../../archive/objects.ts';
+import { completeTip } from '../../archive/restore-plan.ts';
+import type { StoredTimeline, Timelines } from '../../archive/timelines.ts';
+import { timeOf } from '../../entry-payload.ts';
+import { type ListedEntry, listEntry } from '../../members/log-listing.ts';
+import { checkEntry, damagedEntry, entriesOf } from '../replay.ts';
+import { type Crossing, crossingsOf, type LogStep, type TimedEntry } from './crossings.ts';
 
 /** The most objects that a tool downloads at the same time. */
 const DOWNLOADS_MAX = 8;

@@ -1,11 +1,11 @@
 /** Builds the texts that tell an operator how far an archive reaches, and which writes a restore would lose. */
 
-import { native } from '../../../native/addon.js';
-import { newestEntryId } from '../../archive/layout.js';
-import { unlessDamaged } from '../../archive/objects.js';
-import type { ArchivedShard, Clocks, TimedSpan } from './archived-shard.js';
-import { STEP_MS } from './crossings.js';
-import { noSnapshotText, type Position, timeText } from './moments.js';
+import { native } from '../../../native/addon.ts';
+import { newestEntryId } from '../../archive/layout.ts';
+import { unlessDamaged } from '../../archive/objects.ts';
+import type { ArchivedShard, Clocks, TimedSpan } from './archived-shard.ts';
+import { STEP_MS } from './crossings.ts';
+import { noSnapshotText, type Position, timeText } from './moments.ts';
 
 const UNITS = [
   ['days', 86_400_000],

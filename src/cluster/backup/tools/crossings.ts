@@ -1,6 +1,6 @@
 /** Finds where the wall clock in a log passes a given time. A clock that was wrong for a while passes it more than once. */
-import type { Step } from '../../archive/history.js';
-import type { ArchivedEntry } from '../replay.js';
+import type { Step } from '../../archive/history.ts';
+import type { ArchivedEntry } from '../replay.ts';
 
 /** A restore step that replays one archived log object. */
 export type LogStep = Step & { readonly kind: 'log' };

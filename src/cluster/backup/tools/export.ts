@@ -1,13 +1,13 @@
 /** Exports an archive's state at a point in time as an RDB file. */
 import { resolve } from 'node:path';
-import { ioError } from '../../../base/errors.js';
-import { NewFile } from '../../../platform/new-file.js';
-import { joinFiles } from '../../../rdb/join.js';
-import { DEFAULT_RDB_VERSION, mayNeedNewerVersion, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
-import type { Watched } from '../../../rdb/watched.js';
-import { bytesOf } from '../replay.js';
-import type { Position } from './moments.js';
-import { type OfflineDeps, OfflineMachine } from './offline-machine.js';
+import { ioError } from '../../../base/errors.ts';
+import { NewFile } from '../../../platform/new-file.ts';
+import { joinFiles } from '../../../rdb/join.ts';
+import { DEFAULT_RDB_VERSION, mayNeedNewerVersion, saveSnapshot, takeSnapshot } from '../../../rdb/save.ts';
+import type { Watched } from '../../../rdb/watched.ts';
+import { bytesOf } from '../replay.ts';
+import type { Position } from './moments.ts';
+import { type OfflineDeps, OfflineMachine } from './offline-machine.ts';
 
 /** The first RDB version with hash fields that expire. */
 const FIELD_EXPIRY_VERSION = 12;

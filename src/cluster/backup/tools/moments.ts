@@ -1,16 +1,16 @@
 /** Resolves the point in time that an operator has requested to a restorable state of each shard. */
 
-import { HoldfastError } from '../../../base/errors.js';
-import type { RestorePoint } from '../../../disk/archive-origin.js';
-import { refuseNewer } from '../../../disk/entry-version.js';
-import { native } from '../../../native/addon.js';
-import type { LogIndex } from '../../../raft/types.js';
-import type { Step } from '../../archive/history.js';
-import { archiveError, isDamage, unlessDamaged, withRemedy } from '../../archive/objects.js';
-import { lostBaseText, START_WITH_DATA } from '../../archive/restore-plan.js';
-import { damagedSnapshot, objectsOf } from '../replay.js';
-import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.js';
-import type { LogStep } from './crossings.js';
+import { HoldfastError } from '../../../base/errors.ts';
+import type { RestorePoint } from '../../../disk/archive-origin.ts';
+import { refuseNewer } from '../../../disk/entry-version.ts';
+import { native } from '../../../native/addon.ts';
+import type { LogIndex } from '../../../raft/types.ts';
+import type { Step } from '../../archive/history.ts';
+import { archiveError, isDamage, unlessDamaged, withRemedy } from '../../archive/objects.ts';
+import { lostBaseText, START_WITH_DATA } from '../../archive/restore-plan.ts';
+import { damagedSnapshot, objectsOf } from '../replay.ts';
+import { ArchivedShard, logsIn, type TimedSpan } from './archived-shard.ts';
+import type { LogStep } from './crossings.ts';
 
 const SEE_LIST = 'See `holdfast backups list`';
 /** The commands that delete keys in all shards, with a separate log entry in each shard. */

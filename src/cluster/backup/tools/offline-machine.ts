@@ -1,16 +1,16 @@
 /** A state machine without a cluster, into which the tools replay a shard of an archive. */
 
-import { isMisuse } from '../../../base/kinds.js';
-import { native } from '../../../native/addon.js';
-import { checkLimits } from '../../../native/collection-limits.js';
-import type { Step } from '../../archive/history.js';
-import type { Timeline } from '../../archive/layout.js';
-import { archiveDamage } from '../../archive/objects.js';
-import { processClock } from '../../clock.js';
-import type { SnapshotIo } from '../../shard/platform.js';
-import { StateMachine } from '../../shard/state-machine.js';
-import { Replay, type ReplayDeps } from '../replay.js';
-import type { ArchivedShard } from './archived-shard.js';
+import { isMisuse } from '../../../base/kinds.ts';
+import { native } from '../../../native/addon.ts';
+import { checkLimits } from '../../../native/collection-limits.ts';
+import type { Step } from '../../archive/history.ts';
+import type { Timeline } from '../../archive/layout.ts';
+import { archiveDamage } from '../../archive/objects.ts';
+import { processClock } from '../../clock.ts';
+import type { SnapshotIo } from '../../shard/platform.ts';
+import { StateMachine } from '../../shard/state-machine.ts';
+import { Replay, type ReplayDeps } from '../replay.ts';
+import type { ArchivedShard } from './archived-shard.ts';
 
 /** What the replays of one command share. */
 export type OfflineDeps = Pick<ReplayDeps, 'get' | 'onProgress'> & { readonly io: SnapshotIo };

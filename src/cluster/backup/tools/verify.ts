@@ -1,21 +1,21 @@
 /** Checks that an archive can be restored, before a disaster depends on it. */
 
-import { rethrowBug } from '../../../base/bugs.js';
-import { codeOf, messageOf } from '../../../base/kinds.js';
-import { shortageOf } from '../../../base/shortage.js';
-import type { RestorePoint } from '../../../disk/archive-origin.js';
-import { digest } from '../../../rdb/index.js';
-import type { Watched } from '../../../rdb/watched.js';
-import { Archive } from '../../archive/archive.js';
-import { isBase, type Step } from '../../archive/history.js';
-import { type LogObject, partsOf, type SnapshotObject } from '../../archive/layout.js';
-import { isDamage, type Objects } from '../../archive/objects.js';
-import { completeTips } from '../../archive/restore-plan.js';
-import type { Timelines } from '../../archive/timelines.js';
-import type { SnapshotIo } from '../../shard/platform.js';
-import { objectsOf } from '../replay.js';
-import { type ArchivedShard, batchesOf } from './archived-shard.js';
-import { OfflineMachine } from './offline-machine.js';
+import { rethrowBug } from '../../../base/bugs.ts';
+import { codeOf, messageOf } from '../../../base/kinds.ts';
+import { shortageOf } from '../../../base/shortage.ts';
+import type { RestorePoint } from '../../../disk/archive-origin.ts';
+import { digest } from '../../../rdb/index.ts';
+import type { Watched } from '../../../rdb/watched.ts';
+import { Archive } from '../../archive/archive.ts';
+import { isBase, type Step } from '../../archive/history.ts';
+import { type LogObject, partsOf, type SnapshotObject } from '../../archive/layout.ts';
+import { isDamage, type Objects } from '../../archive/objects.ts';
+import { completeTips } from '../../archive/restore-plan.ts';
+import type { Timelines } from '../../archive/timelines.ts';
+import type { SnapshotIo } from '../../shard/platform.ts';
+import { objectsOf } from '../replay.ts';
+import { type ArchivedShard, batchesOf } from './archived-shard.ts';
+import { OfflineMachine } from './offline-machine.ts';
 
 /** The result of {@link Verification.run}. */
 export interface Verified {

@@ -6,13 +6,13 @@
  * Each function sends its requests before its first `await`, which preserves the order of a Redis client's reads.
  */
 
-import { HoldfastError } from '../../../base/errors.js';
-import { addressedArgv, type Request } from '../../../commands/executor.js';
-import { native } from '../../../native/addon.js';
-import * as encode from '../../../resp/codec/encode.js';
-import { decodeReply, splitArray } from '../../../resp/codec/reply.js';
-import type { Decode, ShardClient } from '../../app/client.js';
-import { processClock } from '../../clock.js';
+import { HoldfastError } from '../../../base/errors.ts';
+import { addressedArgv, type Request } from '../../../commands/executor.ts';
+import { native } from '../../../native/addon.ts';
+import * as encode from '../../../resp/codec/encode.ts';
+import { decodeReply, splitArray } from '../../../resp/codec/reply.ts';
+import type { Decode, ShardClient } from '../../app/client.ts';
+import { processClock } from '../../clock.ts';
 
 /** The read clients of the shards that a request covers, in shard order. */
 type Readers = readonly Pick<ShardClient, 'shard' | 'request'>[];

@@ -1,17 +1,17 @@
 /** Borrowing: temporarily replicates a shard to this process, for work that needs all of its keys (rule H1). */
 
-import { detached } from '../../../base/async-context.js';
-import { HoldfastError } from '../../../base/errors.js';
-import { sleep } from '../../../base/timers.js';
-import { untilAborted } from '../../../base/wait.js';
-import { TRANSFERS_PER_MOVE_MAX } from '../../../engine/partial/move-watch.js';
-import type { ShardId } from '../../../engine/router.js';
-import type { SaveFormat } from '../../../rdb/partial-files.js';
-import type { Watched } from '../../../rdb/watched.js';
-import { decodeText } from '../../app/client.js';
-import type { Peer } from '../../app/peer.js';
-import { partialModeClientOf } from './read-path.js';
-import { saveShards } from './save-shards.js';
+import { detached } from '../../../base/async-context.ts';
+import { HoldfastError } from '../../../base/errors.ts';
+import { sleep } from '../../../base/timers.ts';
+import { untilAborted } from '../../../base/wait.ts';
+import { TRANSFERS_PER_MOVE_MAX } from '../../../engine/partial/move-watch.ts';
+import type { ShardId } from '../../../engine/router.ts';
+import type { SaveFormat } from '../../../rdb/partial-files.ts';
+import type { Watched } from '../../../rdb/watched.ts';
+import { decodeText } from '../../app/client.ts';
+import type { Peer } from '../../app/peer.ts';
+import { partialModeClientOf } from './read-path.ts';
+import { saveShards } from './save-shards.ts';
 
 const ASK_EVERY_MS = 50;
 

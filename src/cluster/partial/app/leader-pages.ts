@@ -1,12 +1,12 @@
 /** Completes a change feed's page with changes fetched from the leaders of shards that this process does not host. */
 
-import { HoldfastError } from '../../../base/errors.js';
-import { clearTimeout, setTimeout } from '../../../base/timers.js';
-import { type Deferred, deferred, within } from '../../../base/wait.js';
-import { Reader } from '../../../commands/feeds/local-sources.js';
-import type { ReadOnLeader } from '../../../commands/partial-reads.js';
-import * as encode from '../../../resp/codec/encode.js';
-import { decodeReply } from '../../../resp/codec/reply.js';
+import { HoldfastError } from '../../../base/errors.ts';
+import { clearTimeout, setTimeout } from '../../../base/timers.ts';
+import { type Deferred, deferred, within } from '../../../base/wait.ts';
+import { Reader } from '../../../commands/feeds/local-sources.ts';
+import type { ReadOnLeader } from '../../../commands/partial-reads.ts';
+import * as encode from '../../../resp/codec/encode.ts';
+import { decodeReply } from '../../../resp/codec/reply.ts';
 
 /** One change in a change feed: the cursor after it, and the changed key. A page's last row has only a cursor. */
 type Row = readonly Buffer[];

@@ -1,20 +1,20 @@
 /** The application-thread engine of a peer with partial replication (the `copies` option). */
 
-import { isBug } from '../../../base/bugs.js';
-import type { LocalData } from '../../../engine/engine.js';
-import { shardOfSlot } from '../../../engine/router.js';
-import type { ReadPath } from '../../app/executor.js';
-import { Opening } from '../../app/opening.js';
-import type { Peer } from '../../app/peer.js';
-import { PeerEngine } from '../../app/peer-engine.js';
-import { type Clock, repeat } from '../../clock.js';
-import { failureOf } from '../../failure.js';
-import type { WorkerEvent } from '../../protocol.js';
-import { Borrower } from './borrow.js';
-import { LeaderPages, PartialModeReader } from './leader-pages.js';
-import { PartialModeSaves } from './partial-saves.js';
-import { LEADER_READS, leaderReadsOf } from './read-path.js';
-import { ShardQuorumWatch } from './shard-quorum-watch.js';
+import { isBug } from '../../../base/bugs.ts';
+import type { LocalData } from '../../../engine/engine.ts';
+import { shardOfSlot } from '../../../engine/router.ts';
+import type { ReadPath } from '../../app/executor.ts';
+import { Opening } from '../../app/opening.ts';
+import type { Peer } from '../../app/peer.ts';
+import { PeerEngine } from '../../app/peer-engine.ts';
+import { type Clock, repeat } from '../../clock.ts';
+import { failureOf } from '../../failure.ts';
+import type { WorkerEvent } from '../../protocol.ts';
+import { Borrower } from './borrow.ts';
+import { LeaderPages, PartialModeReader } from './leader-pages.ts';
+import { PartialModeSaves } from './partial-saves.ts';
+import { LEADER_READS, leaderReadsOf } from './read-path.ts';
+import { ShardQuorumWatch } from './shard-quorum-watch.ts';
 
 /** How often `open()` refreshes the list of shards it is waiting for. */
 const AWAITED_EVERY_MS = 500;

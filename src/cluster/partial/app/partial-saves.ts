@@ -1,25 +1,25 @@
 /** Saves under partial replication: writes a temporary file per shard, then merges them into one RDB file. */
 
 import { resolve } from 'node:path';
-import { ioError } from '../../../base/errors.js';
-import { codeOf } from '../../../base/kinds.js';
-import type { LocalData } from '../../../engine/engine.js';
+import { ioError } from '../../../base/errors.ts';
+import { codeOf } from '../../../base/kinds.ts';
+import type { LocalData } from '../../../engine/engine.ts';
 import {
   type SaveServices,
   Saves,
   type StoreSaveOptions,
   type StoreSaveResult,
-} from '../../../engine/saves.js';
-import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
-import { native } from '../../../native/addon.js';
-import { inspect } from '../../../native/inspection.js';
-import { NewFile } from '../../../platform/new-file.js';
-import { consistencyOf, MISSING_SHARDS, PER_SHARD_FIELD } from '../../../rdb/consistency.js';
-import { digest, type SaveOptions } from '../../../rdb/index.js';
-import { joinFiles } from '../../../rdb/join.js';
-import { checkMayReplace } from '../../../rdb/partial-files.js';
-import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../../../rdb/save.js';
-import type { Borrower } from './borrow.js';
+} from '../../../engine/saves.ts';
+import { checkCopyIsComplete } from '../../../engine/upstream-status.ts';
+import { native } from '../../../native/addon.ts';
+import { inspect } from '../../../native/inspection.ts';
+import { NewFile } from '../../../platform/new-file.ts';
+import { consistencyOf, MISSING_SHARDS, PER_SHARD_FIELD } from '../../../rdb/consistency.ts';
+import { digest, type SaveOptions } from '../../../rdb/index.ts';
+import { joinFiles } from '../../../rdb/join.ts';
+import { checkMayReplace } from '../../../rdb/partial-files.ts';
+import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../../../rdb/save.ts';
+import type { Borrower } from './borrow.ts';
 
 /** Lets the RESP server's thread request the RDB file for `PSYNC`. */
 export interface PartialModeSaveServices extends SaveServices {

@@ -1,10 +1,10 @@
 /** The read path under partial replication. Reads that no lease allows locally go to the leader (rule H2). */
 
-import { HoldfastError } from '../../../base/errors.js';
-import type { Attempt, ReadStrategy, Request, RequestBatch } from '../../../commands/executor.js';
-import type { LeaderReads } from '../../../commands/partial-reads.js';
-import type { Encoded } from '../../../native/addon.js';
-import { type Decode, decodeBytes, decodeText, ShardClient } from '../../app/client.js';
+import { HoldfastError } from '../../../base/errors.ts';
+import type { Attempt, ReadStrategy, Request, RequestBatch } from '../../../commands/executor.ts';
+import type { LeaderReads } from '../../../commands/partial-reads.ts';
+import type { Encoded } from '../../../native/addon.ts';
+import { type Decode, decodeBytes, decodeText, ShardClient } from '../../app/client.ts';
 import {
   clientsOf,
   type ExecutorDeps,
@@ -12,11 +12,11 @@ import {
   type Operation,
   type ReadPath,
   sendToLog,
-} from '../../app/executor.js';
-import type { PatientReads } from '../../app/patient-reads.js';
-import { asBuffer, type RequestWriter } from '../../entry-payload.js';
-import type { FromWorker } from '../../protocol.js';
-import { readAllShards } from './all-shards.js';
+} from '../../app/executor.ts';
+import type { PatientReads } from '../../app/patient-reads.ts';
+import { asBuffer, type RequestWriter } from '../../entry-payload.ts';
+import type { FromWorker } from '../../protocol.ts';
+import { readAllShards } from './all-shards.ts';
 
 /** Up to this size, copying a request chunk to the worker is faster than transferring its memory. */
 const COPIED_BYTES_MAX = 4 * 1024;

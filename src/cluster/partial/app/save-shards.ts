@@ -1,11 +1,11 @@
 /** Asks the shard worker for a point-in-time save of all shards (rule H12), and waits for the result. */
 
 import { MessageChannel } from 'node:worker_threads';
-import { deferred, untilAborted } from '../../../base/wait.js';
-import { ThreadLink } from '../../../native/thread-link.js';
-import type { Watched } from '../../../rdb/watched.js';
-import type { Peer } from '../../app/peer.js';
-import type { SaveCalls, SaveJob } from '../../partial-protocol.js';
+import { deferred, untilAborted } from '../../../base/wait.ts';
+import { ThreadLink } from '../../../native/thread-link.ts';
+import type { Watched } from '../../../rdb/watched.ts';
+import type { Peer } from '../../app/peer.ts';
+import type { SaveCalls, SaveJob } from '../../partial-protocol.ts';
 
 /** Has the worker thread write a point-in-time save with one file per shard. See `Borrower.saveShards`. */
 export async function saveShards(

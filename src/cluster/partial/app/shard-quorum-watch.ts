@@ -1,7 +1,7 @@
-import type { ShardId } from '../../../engine/router.js';
-import type { Timers } from '../../../raft/types.js';
-import { QuorumWatch } from '../../app/quorum-watch.js';
-import type { Clock } from '../../clock.js';
+import type { ShardId } from '../../../engine/router.ts';
+import type { Timers } from '../../../raft/types.ts';
+import { QuorumWatch } from '../../app/quorum-watch.ts';
+import type { Clock } from '../../clock.ts';
 
 /**
  * Tracks the quorum under partial replication, where two failed members can take down one shard while the rest work.

@@ -8,11 +8,11 @@
  * The non-host opens a stream by sending sequence number 0. If a frame is lost, the non-host opens a new stream.
  */
 
-import { protocolError } from '../../../base/errors.js';
-import type { ShardId } from '../../../engine/router.js';
-import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
-import type { MemberId } from '../../../raft/types.js';
-import type { Network } from '../../transport.js';
+import { protocolError } from '../../../base/errors.ts';
+import type { ShardId } from '../../../engine/router.ts';
+import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.ts';
+import type { MemberId } from '../../../raft/types.ts';
+import type { Network } from '../../transport.ts';
 
 const HEADER_BYTES = 8;
 export const NO_ITEMS = Buffer.alloc(0);

@@ -1,8 +1,8 @@
-import { protocolError } from '../../../base/errors.js';
-import type { NativeForwarding } from '../../../native/addon-partial.js';
-import type { MemberId } from '../../../raft/types.js';
-import type { Clock } from '../../clock.js';
-import { type Channel, EventStream, NO_ITEMS, Side, type StreamFrame, sendEnd } from './event-stream.js';
+import { protocolError } from '../../../base/errors.ts';
+import type { NativeForwarding } from '../../../native/addon-partial.ts';
+import type { MemberId } from '../../../raft/types.ts';
+import type { Clock } from '../../clock.ts';
+import { type Channel, EventStream, NO_ITEMS, Side, type StreamFrame, sendEnd } from './event-stream.ts';
 
 /** How often an unanswered stream is probed. A process that has not opened its shards yet ignores frames. */
 const PROBE_EVERY_MS = 1_000;

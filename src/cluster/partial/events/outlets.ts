@@ -1,7 +1,7 @@
-import { protocolError } from '../../../base/errors.js';
-import type { NativeForwarding } from '../../../native/addon-partial.js';
-import type { MemberId } from '../../../raft/types.js';
-import { type Channel, EventStream, Side, type StreamFrame, sendEnd } from './event-stream.js';
+import { protocolError } from '../../../base/errors.ts';
+import type { NativeForwarding } from '../../../native/addon-partial.ts';
+import type { MemberId } from '../../../raft/types.ts';
+import { type Channel, EventStream, Side, type StreamFrame, sendEnd } from './event-stream.ts';
 
 interface Outlet {
   /** Identifies this receiver's subscriptions and queued events in native code. */

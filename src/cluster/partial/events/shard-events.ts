@@ -4,16 +4,16 @@
  * non-host) receives them from the leader. `native/src/keyspace/changes/partial/mod.rs` explains why no event is lost
  * or duplicated when the source changes.
  */
-import { native } from '../../../native/addon.js';
-import type { NativeForwarding } from '../../../native/addon-partial.js';
-import type { WakeUps } from '../../../native/wake-up-socket.js';
-import { FrameKind } from '../../../net/codec/frame.js';
-import type { LogIndex, MemberId } from '../../../raft/types.js';
-import type { Clock } from '../../clock.js';
-import type { ShardDriver } from '../../shard/shard-driver.js';
-import { type Channel, decodeStreamFrame, Side } from './event-stream.js';
-import { NonHostEvents } from './non-host-events.js';
-import { Outlets } from './outlets.js';
+import { native } from '../../../native/addon.ts';
+import type { NativeForwarding } from '../../../native/addon-partial.ts';
+import type { WakeUps } from '../../../native/wake-up-socket.ts';
+import { FrameKind } from '../../../net/codec/frame.ts';
+import type { LogIndex, MemberId } from '../../../raft/types.ts';
+import type { Clock } from '../../clock.ts';
+import type { ShardDriver } from '../../shard/shard-driver.ts';
+import { type Channel, decodeStreamFrame, Side } from './event-stream.ts';
+import { NonHostEvents } from './non-host-events.ts';
+import { Outlets } from './outlets.ts';
 
 /** The retry interval for frames blocked by a full connection or a key's lock. Neither signals when it becomes free. */
 const RETRY_MS = 2;

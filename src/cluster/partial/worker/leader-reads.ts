@@ -1,10 +1,10 @@
-import { type Deferred, deferred } from '../../../base/wait.js';
-import type { Raft } from '../../../raft/raft.js';
-import type { MemberId, ReadState, Role } from '../../../raft/types.js';
-import type { Clock } from '../../clock.js';
-import { Barriers } from '../../shard/barriers.js';
-import { decodeOutcomes, type Reads, type SentOutcomes, skipRequests } from './non-host-frames.js';
-import type { Outcomes, PartialModeMachine } from './partial-machine.js';
+import { type Deferred, deferred } from '../../../base/wait.ts';
+import type { Raft } from '../../../raft/raft.ts';
+import type { MemberId, ReadState, Role } from '../../../raft/types.ts';
+import type { Clock } from '../../clock.ts';
+import { Barriers } from '../../shard/barriers.ts';
+import { decodeOutcomes, type Reads, type SentOutcomes, skipRequests } from './non-host-frames.ts';
+import type { Outcomes, PartialModeMachine } from './partial-machine.ts';
 
 /** The time budget for executing reads in one turn of the event loop (rule G4). */
 const TURN_MS = 5;

@@ -1,20 +1,20 @@
-import { logBug } from '../../../base/bugs.js';
-import { HoldfastError, toHoldfastError } from '../../../base/errors.js';
-import { deferred } from '../../../base/wait.js';
-import type { ShardId } from '../../../engine/router.js';
-import { checkCopyIsComplete } from '../../../engine/upstream-status.js';
-import { type NativeSnapshot, native } from '../../../native/addon.js';
-import { inspect } from '../../../native/inspection.js';
-import type { Milliseconds, ReadState, Term } from '../../../raft/types.js';
-import type { SaveFormat } from '../../../rdb/partial-files.js';
-import { takeSnapshot, writeSnapshot } from '../../../rdb/save.js';
-import type { Clock } from '../../clock.js';
-import type { ShardDriver } from '../../shard/shard-driver.js';
-import type { StateMachine } from '../../shard/state-machine.js';
-import { openFileSource, type SnapshotSource } from '../../snapshot/snapshot-source.js';
-import type { SnapshotStore } from '../../snapshot/snapshot-store.js';
-import type { PartialModeSnapshots } from './partial-snapshots.js';
-import { POSTPONED_MS_MAX, pauseMsMax, replyOf, type SaveReply } from './save-frames.js';
+import { logBug } from '../../../base/bugs.ts';
+import { HoldfastError, toHoldfastError } from '../../../base/errors.ts';
+import { deferred } from '../../../base/wait.ts';
+import type { ShardId } from '../../../engine/router.ts';
+import { checkCopyIsComplete } from '../../../engine/upstream-status.ts';
+import { type NativeSnapshot, native } from '../../../native/addon.ts';
+import { inspect } from '../../../native/inspection.ts';
+import type { Milliseconds, ReadState, Term } from '../../../raft/types.ts';
+import type { SaveFormat } from '../../../rdb/partial-files.ts';
+import { takeSnapshot, writeSnapshot } from '../../../rdb/save.ts';
+import type { Clock } from '../../clock.ts';
+import type { ShardDriver } from '../../shard/shard-driver.ts';
+import type { StateMachine } from '../../shard/state-machine.ts';
+import { openFileSource, type SnapshotSource } from '../../snapshot/snapshot-source.ts';
+import type { SnapshotStore } from '../../snapshot/snapshot-store.ts';
+import type { PartialModeSnapshots } from './partial-snapshots.ts';
+import { POSTPONED_MS_MAX, pauseMsMax, replyOf, type SaveReply } from './save-frames.ts';
 
 /** Disk space that a save must leave free for the log, which shares the disk and keeps growing. */
 const SPARE_BYTES = 16 * 1024 * 1024;

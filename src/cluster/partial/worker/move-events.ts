@@ -1,9 +1,9 @@
 /** Derives `move` events from changes to the placement table and from the shard leaders' reports. */
-import { type Configuration, type PlacementTable, rowOf } from '../../../raft/configuration.js';
-import type { LeaderReports } from '../../leader-reports.js';
-import type { WorkerEvent } from '../../protocol.js';
-import type { Moves } from '../moves.js';
-import { movesBetween, type PlannedMove } from '../placement-table.js';
+import { type Configuration, type PlacementTable, rowOf } from '../../../raft/configuration.ts';
+import type { LeaderReports } from '../../leader-reports.ts';
+import type { WorkerEvent } from '../../protocol.ts';
+import type { Moves } from '../moves.ts';
+import { movesBetween, type PlannedMove } from '../placement-table.ts';
 
 type MoveEvent = Extract<WorkerEvent, { event: 'move' }>;
 

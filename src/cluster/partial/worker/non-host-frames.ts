@@ -6,18 +6,18 @@
  *     outcomes:  u8 isRead | count key | count index | u32 offset | u32 total | bytes
  */
 
-import { rethrowBug } from '../../../base/bugs.js';
-import { protocolError } from '../../../base/errors.js';
-import { ByteReader, viewOf } from '../../../disk/byte-cursor.js';
-import type { ShardId } from '../../../engine/router.js';
-import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
+import { rethrowBug } from '../../../base/bugs.ts';
+import { protocolError } from '../../../base/errors.ts';
+import { ByteReader, viewOf } from '../../../disk/byte-cursor.ts';
+import type { ShardId } from '../../../engine/router.ts';
+import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.ts';
 import {
   decodeOutcome,
   LENGTH_BYTES,
   type RequestOutcome,
   readU64,
   type SessionId,
-} from '../../entry-payload.js';
+} from '../../entry-payload.ts';
 
 /** Replies are split into pieces of this size, so that log entries and other shards can share the connection (G3). */
 const PIECE_BYTES = 256 * 1024;

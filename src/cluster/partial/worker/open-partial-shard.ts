@@ -1,17 +1,17 @@
 /** Creates the shard components that differ under partial replication. */
-import type { WorkerSettings } from '../../../options/open.js';
-import { memberOf, revisionOf } from '../../../raft/configuration.js';
-import type { MemberChangesDeps } from '../../members/member-changes.js';
-import type { DriverStatus } from '../../protocol.js';
-import type { HooksDeps } from '../../shard/hooks.js';
-import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
-import type { Moves } from '../moves.js';
-import { MoveEvents } from './move-events.js';
-import { PartialModeMachine } from './partial-machine.js';
-import { PartialModeMembers } from './partial-members.js';
-import { PartialModeShard, type PartialModeShardDeps } from './partial-shard.js';
-import { PartialModeSnapshots } from './partial-snapshots.js';
-import { SurvivorShard } from './survivor-shard.js';
+import type { WorkerSettings } from '../../../options/open.ts';
+import { memberOf, revisionOf } from '../../../raft/configuration.ts';
+import type { MemberChangesDeps } from '../../members/member-changes.ts';
+import type { DriverStatus } from '../../protocol.ts';
+import type { HooksDeps } from '../../shard/hooks.ts';
+import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.ts';
+import type { Moves } from '../moves.ts';
+import { MoveEvents } from './move-events.ts';
+import { PartialModeMachine } from './partial-machine.ts';
+import { PartialModeMembers } from './partial-members.ts';
+import { PartialModeShard, type PartialModeShardDeps } from './partial-shard.ts';
+import { PartialModeSnapshots } from './partial-snapshots.ts';
+import { SurvivorShard } from './survivor-shard.ts';
 
 type Parts = SnapshotsDeps &
   HooksDeps &

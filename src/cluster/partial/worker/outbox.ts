@@ -1,7 +1,7 @@
-import type { ShardId } from '../../../engine/router.js';
-import type { MemberId } from '../../../raft/types.js';
-import type { Network } from '../../transport.js';
-import { encodePiece, type SentOutcomes } from './non-host-frames.js';
+import type { ShardId } from '../../../engine/router.ts';
+import type { MemberId } from '../../../raft/types.ts';
+import type { Network } from '../../transport.ts';
+import { encodePiece, type SentOutcomes } from './non-host-frames.ts';
 
 /**
  * Reply fragments are sent only while the connection's backlog is below this, so a large reply delays entries only

@@ -1,9 +1,9 @@
-import type { ShardId } from '../../../engine/router.js';
-import type { Milliseconds } from '../../../raft/types.js';
-import type { Clock } from '../../clock.js';
-import type { PostFromShard } from '../../protocol.js';
-import { Inquiries } from './inquiries.js';
-import { decodeOutcomes, type Reads, type SentOutcomes, skipRequests } from './non-host-frames.js';
+import type { ShardId } from '../../../engine/router.ts';
+import type { Milliseconds } from '../../../raft/types.ts';
+import type { Clock } from '../../clock.ts';
+import type { PostFromShard } from '../../protocol.ts';
+import { Inquiries } from './inquiries.ts';
+import { decodeOutcomes, type Reads, type SentOutcomes, skipRequests } from './non-host-frames.ts';
 
 /** The maximum size of reads in flight to the leader. A single chunk may exceed it. */
 const WINDOW_BYTES_MAX = 4 * 1024 * 1024;

@@ -2,10 +2,10 @@
  * Multiplexes the forwarded reads of several threads to a shard's leader (rule H2). Each calling thread numbers its own
  * reads, while the worker numbers all reads in one sequence. This class translates between the two request ids.
  */
-import type { ShardId } from '../../../engine/router.js';
-import { type Caller, Callers } from '../../callers.js';
-import type { Abandoned, FromWorker, ToShard } from '../../protocol.js';
-import { decodeOutcomes } from './non-host-frames.js';
+import type { ShardId } from '../../../engine/router.ts';
+import { type Caller, Callers } from '../../callers.ts';
+import type { Abandoned, FromWorker, ToShard } from '../../protocol.ts';
+import { decodeOutcomes } from './non-host-frames.ts';
 
 export class PartialModeCallers extends Callers {
   readonly #readIds: Record<ShardId, ReadIds> = [];

@@ -1,10 +1,10 @@
 /** Extends the state machine and its platform for partial replication. */
-import { native } from '../../../native/addon.js';
-import type { ShardMemory } from '../../../native/addon-partial.js';
-import { type WakeUps, wakeUpSocket } from '../../../native/wake-up-socket.js';
-import { Field } from '../../../raft/native-log.js';
-import { type Platform, processPlatform } from '../../shard/platform.js';
-import { StateMachine } from '../../shard/state-machine.js';
+import { native } from '../../../native/addon.ts';
+import type { ShardMemory } from '../../../native/addon-partial.ts';
+import { type WakeUps, wakeUpSocket } from '../../../native/wake-up-socket.ts';
+import { Field } from '../../../raft/native-log.ts';
+import { type Platform, processPlatform } from '../../shard/platform.ts';
+import { StateMachine } from '../../shard/state-machine.ts';
 
 /** Encoded outcomes of reads, or undefined if there are none. */
 export type Outcomes = Buffer | undefined;

@@ -1,13 +1,13 @@
-import type { MemberChange, MemberReply } from '../../../engine/member-requests.js';
+import type { MemberChange, MemberReply } from '../../../engine/member-requests.ts';
 import {
   type Configuration,
   type Member,
   membersOfRow,
   revisionOf,
   rowOf,
-} from '../../../raft/configuration.js';
-import type { MemberId } from '../../../raft/types.js';
-import type { LeaderReports } from '../../leader-reports.js';
+} from '../../../raft/configuration.ts';
+import type { MemberId } from '../../../raft/types.ts';
+import type { LeaderReports } from '../../leader-reports.ts';
 import {
   hasReached,
   IS_CHANGING,
@@ -15,13 +15,13 @@ import {
   type MemberChangesDeps,
   refused,
   waiting,
-} from '../../members/member-changes.js';
-import type { VoteState } from '../../protocol.js';
-import { memoryConflict } from '../budgets.js';
-import { Moves } from '../moves.js';
-import { withRecoveries } from '../recovery-plan.js';
-import { awaitsVoter, nextOfRow } from '../row-members.js';
-import type { PartialModeMachine } from './partial-machine.js';
+} from '../../members/member-changes.ts';
+import type { VoteState } from '../../protocol.ts';
+import { memoryConflict } from '../budgets.ts';
+import { Moves } from '../moves.ts';
+import { withRecoveries } from '../recovery-plan.ts';
+import { awaitsVoter, nextOfRow } from '../row-members.ts';
+import type { PartialModeMachine } from './partial-machine.ts';
 
 interface Deps extends MemberChangesDeps {
   readonly reports: LeaderReports;

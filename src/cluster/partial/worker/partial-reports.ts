@@ -1,15 +1,15 @@
 /** Reports between processes, and the membership requests that rely on them, when each shard has its own voters. */
 
-import type { MemberReply, MemberRequest } from '../../../engine/member-requests.js';
-import type { ShardId } from '../../../engine/router.js';
-import { type Configuration, membersOfRow, rowOf, votersOf } from '../../../raft/configuration.js';
-import { generationOf } from '../../../raft/partial/generation.js';
-import type { MemberId } from '../../../raft/types.js';
-import { waiting } from '../../members/member-changes.js';
-import type { ShardReport } from '../../protocol.js';
-import { MemberService } from '../../reports/member-service.js';
-import { Reports } from '../../reports/reports.js';
-import type { Report } from '../../transport.js';
+import type { MemberReply, MemberRequest } from '../../../engine/member-requests.ts';
+import type { ShardId } from '../../../engine/router.ts';
+import { type Configuration, membersOfRow, rowOf, votersOf } from '../../../raft/configuration.ts';
+import { generationOf } from '../../../raft/partial/generation.ts';
+import type { MemberId } from '../../../raft/types.ts';
+import { waiting } from '../../members/member-changes.ts';
+import type { ShardReport } from '../../protocol.ts';
+import { MemberService } from '../../reports/member-service.ts';
+import { Reports } from '../../reports/reports.ts';
+import type { Report } from '../../transport.ts';
 
 export class PartialModeMemberService extends MemberService {
   /** A recovery of shards is complete when each has a leader in the new range of terms (generation) assigned to it. */

@@ -1,31 +1,31 @@
-import { shardOfSlot } from '../../../engine/router.js';
-import { native } from '../../../native/addon.js';
-import { FrameKind } from '../../../net/codec/frame.js';
-import type { WorkerSettings } from '../../../options/open.js';
+import { shardOfSlot } from '../../../engine/router.ts';
+import { native } from '../../../native/addon.ts';
+import { FrameKind } from '../../../net/codec/frame.ts';
+import type { WorkerSettings } from '../../../options/open.ts';
 import {
   electorateOf,
   membersOfRow,
   type PlacementTable,
   rowOf,
   votersOf,
-} from '../../../raft/configuration.js';
-import { generationOf } from '../../../raft/partial/generation.js';
-import { hostingOf } from '../../../raft/partial/partial-hosting.js';
-import { type Electorate, hasQuorum } from '../../../raft/quorum.js';
-import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState, Term } from '../../../raft/types.js';
-import type { SessionId } from '../../entry-payload.js';
-import type { LeaderReports } from '../../leader-reports.js';
-import type { Copying } from '../../partial-protocol.js';
-import type { DriverStatus, ToShard } from '../../protocol.js';
-import { type HooksDeps, ShardHooks } from '../../shard/hooks.js';
-import { parsing, type ReplicatedLog } from '../../shard/replicated-log.js';
-import type { ShardDriver } from '../../shard/shard-driver.js';
-import type { SnapshotState } from '../../snapshot/snapshot-store.js';
-import type { Network } from '../../transport.js';
-import { partsOf } from '../budgets.js';
-import { ShardEvents } from '../events/shard-events.js';
-import { countsPredecessor, replacesLostVote } from '../row-members.js';
-import { LeaderReads } from './leader-reads.js';
+} from '../../../raft/configuration.ts';
+import { generationOf } from '../../../raft/partial/generation.ts';
+import { hostingOf } from '../../../raft/partial/partial-hosting.ts';
+import { type Electorate, hasQuorum } from '../../../raft/quorum.ts';
+import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState, Term } from '../../../raft/types.ts';
+import type { SessionId } from '../../entry-payload.ts';
+import type { LeaderReports } from '../../leader-reports.ts';
+import type { Copying } from '../../partial-protocol.ts';
+import type { DriverStatus, ToShard } from '../../protocol.ts';
+import { type HooksDeps, ShardHooks } from '../../shard/hooks.ts';
+import { parsing, type ReplicatedLog } from '../../shard/replicated-log.ts';
+import type { ShardDriver } from '../../shard/shard-driver.ts';
+import type { SnapshotState } from '../../snapshot/snapshot-store.ts';
+import type { Network } from '../../transport.ts';
+import { partsOf } from '../budgets.ts';
+import { ShardEvents } from '../events/shard-events.ts';
+import { countsPredecessor, replacesLostVote } from '../row-members.ts';
+import { LeaderReads } from './leader-reads.ts';
 import {
   decodePiece,
   decodeReads,
@@ -34,14 +34,14 @@ import {
   type Reads,
   type SentOutcomes,
   splitNonHostOutcomes,
-} from './non-host-frames.js';
-import { Outbox } from './outbox.js';
-import { OwnReads } from './own-reads.js';
-import type { PartialModeMachine, PartialModePlatform } from './partial-machine.js';
-import type { PartialModeSnapshots } from './partial-snapshots.js';
-import { SaveRequests, type SaveRequestsDeps } from './save-requests.js';
-import { serveSave } from './saver.js';
-import { logEndOf, type SurvivorShard } from './survivor-shard.js';
+} from './non-host-frames.ts';
+import { Outbox } from './outbox.ts';
+import { OwnReads } from './own-reads.ts';
+import type { PartialModeMachine, PartialModePlatform } from './partial-machine.ts';
+import type { PartialModeSnapshots } from './partial-snapshots.ts';
+import { SaveRequests, type SaveRequestsDeps } from './save-requests.ts';
+import { serveSave } from './saver.ts';
+import { logEndOf, type SurvivorShard } from './survivor-shard.ts';
 
 /** The retry interval for replies blocked by a full connection, which does not signal when it has room again. */
 const RETRY_MS = 2;

@@ -1,11 +1,11 @@
-import type { SnapshotAck } from '../../../net/codec/snapshot-codec.js';
-import { hostingOf } from '../../../raft/partial/partial-hosting.js';
-import type { EntryId, LogIndex, MemberId } from '../../../raft/types.js';
-import type { Copying, TransferAttempts } from '../../partial-protocol.js';
-import type { ShardDriver } from '../../shard/shard-driver.js';
-import type { StateMachine } from '../../shard/state-machine.js';
-import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
-import { Snapshots } from '../../snapshot/snapshots.js';
+import type { SnapshotAck } from '../../../net/codec/snapshot-codec.ts';
+import { hostingOf } from '../../../raft/partial/partial-hosting.ts';
+import type { EntryId, LogIndex, MemberId } from '../../../raft/types.ts';
+import type { Copying, TransferAttempts } from '../../partial-protocol.ts';
+import type { ShardDriver } from '../../shard/shard-driver.ts';
+import type { StateMachine } from '../../shard/state-machine.ts';
+import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.ts';
+import { Snapshots } from '../../snapshot/snapshots.ts';
 
 type Deps = SnapshotsDeps & { readonly driver: ShardDriver; readonly machine: StateMachine };
 

@@ -1,13 +1,13 @@
 /** The shard worker's components under partial replication. See `ReplicationMode` in `cluster/worker/replication-mode.ts`. */
-import type { BootstrapRecord } from '../../../disk/identity.js';
-import type { WorkerSettings } from '../../../options/open.js';
-import type { Configuration } from '../../../raft/configuration.js';
-import { tooFewMembersText } from '../../../status/partial.js';
-import type { WorkerEvent } from '../../protocol.js';
-import { withPlacement } from '../bootstrap.js';
-import { OWN_ROWS } from '../vote-rules.js';
-import { PartialModeCallers } from './partial-callers.js';
-import { recoverableMembership } from './recovery.js';
+import type { BootstrapRecord } from '../../../disk/identity.ts';
+import type { WorkerSettings } from '../../../options/open.ts';
+import type { Configuration } from '../../../raft/configuration.ts';
+import { tooFewMembersText } from '../../../status/partial.ts';
+import type { WorkerEvent } from '../../protocol.ts';
+import { withPlacement } from '../bootstrap.ts';
+import { OWN_ROWS } from '../vote-rules.ts';
+import { PartialModeCallers } from './partial-callers.ts';
+import { recoverableMembership } from './recovery.ts';
 
 export function partialModeLayout({ self }: WorkerSettings, copies: number) {
   /** The number of members that are not being removed, in the last committed configuration. */

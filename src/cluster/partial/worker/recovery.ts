@@ -3,29 +3,29 @@
  * separately (rules H11 and H13).
  */
 
-import { HoldfastError } from '../../../base/errors.js';
-import type { BootstrapRecord, Identity } from '../../../disk/identity.js';
+import { HoldfastError } from '../../../base/errors.ts';
+import type { BootstrapRecord, Identity } from '../../../disk/identity.ts';
 import type {
   LeaderlessRequest,
   MemberReply,
   MemberRequest,
   RecoverRequest,
-} from '../../../engine/member-requests.js';
-import type { PlannedRecovery, Survey } from '../../../engine/partial-requests.js';
-import { type Configuration, type Member, revisionOf } from '../../../raft/configuration.js';
-import { generationOf, startOf } from '../../../raft/partial/generation.js';
-import type { MemberId } from '../../../raft/types.js';
-import type { Backups } from '../../backup/backups.js';
-import type { Clock } from '../../clock.js';
-import { stalenessOf } from '../../freshness.js';
-import { READING_ARCHIVE, waiting } from '../../members/member-changes.js';
-import type { MembershipRun } from '../../members/membership.js';
-import type { DriverStatus, WorkerSetup } from '../../protocol.js';
-import type { RollCallShard } from '../../roll-call/roll-call.js';
-import type { ShardDriver } from '../../shard/shard-driver.js';
-import type { Network } from '../../transport.js';
-import { continuedBootstrap } from '../bootstrap.js';
-import { PartialModeMembership } from '../partial-membership.js';
+} from '../../../engine/member-requests.ts';
+import type { PlannedRecovery, Survey } from '../../../engine/partial-requests.ts';
+import { type Configuration, type Member, revisionOf } from '../../../raft/configuration.ts';
+import { generationOf, startOf } from '../../../raft/partial/generation.ts';
+import type { MemberId } from '../../../raft/types.ts';
+import type { Backups } from '../../backup/backups.ts';
+import type { Clock } from '../../clock.ts';
+import { stalenessOf } from '../../freshness.ts';
+import { READING_ARCHIVE, waiting } from '../../members/member-changes.ts';
+import type { MembershipRun } from '../../members/membership.ts';
+import type { DriverStatus, WorkerSetup } from '../../protocol.ts';
+import type { RollCallShard } from '../../roll-call/roll-call.ts';
+import type { ShardDriver } from '../../shard/shard-driver.ts';
+import type { Network } from '../../transport.ts';
+import { continuedBootstrap } from '../bootstrap.ts';
+import { PartialModeMembership } from '../partial-membership.ts';
 import {
   continuedEnds,
   gapOf,
@@ -33,7 +33,7 @@ import {
   planFirstShard,
   planRecoveries,
   surveyedGenerations,
-} from '../recovery-plan.js';
+} from '../recovery-plan.ts';
 
 /** The components of the process that handles the operator's recovery request. */
 interface Survivor {

@@ -5,14 +5,14 @@
  *     saveReply:    count serial | u8 state | count sizeBytes | bytes
  */
 
-import { protocolError } from '../../../base/errors.js';
-import type { ByteReader } from '../../../disk/byte-cursor.js';
-import type { ShardId } from '../../../engine/router.js';
-import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.js';
-import type { Raft } from '../../../raft/raft.js';
-import type { Milliseconds } from '../../../raft/types.js';
-import type { SaveFormat } from '../../../rdb/partial-files.js';
-import { decoded } from './non-host-frames.js';
+import { protocolError } from '../../../base/errors.ts';
+import type { ByteReader } from '../../../disk/byte-cursor.ts';
+import type { ShardId } from '../../../engine/router.ts';
+import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.ts';
+import type { Raft } from '../../../raft/raft.ts';
+import type { Milliseconds } from '../../../raft/types.ts';
+import type { SaveFormat } from '../../../rdb/partial-files.ts';
+import { decoded } from './non-host-frames.ts';
 
 const REQUEST_BYTES = 19;
 const REPLY_HEADER_BYTES = 17;

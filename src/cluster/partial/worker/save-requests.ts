@@ -1,10 +1,10 @@
-import { deferred, within } from '../../../base/wait.js';
-import { FrameKind } from '../../../net/codec/frame.js';
-import type { WorkerSettings } from '../../../options/open.js';
-import type { MemberId, ReadState } from '../../../raft/types.js';
-import { ACK_TIMEOUT_MS } from '../../snapshot/outgoing-transfer.js';
-import type { Network } from '../../transport.js';
-import { failureReplyOf, LeaderSave, type LeaderSaveDeps } from './leader-save.js';
+import { deferred, within } from '../../../base/wait.ts';
+import { FrameKind } from '../../../net/codec/frame.ts';
+import type { WorkerSettings } from '../../../options/open.ts';
+import type { MemberId, ReadState } from '../../../raft/types.ts';
+import { ACK_TIMEOUT_MS } from '../../snapshot/outgoing-transfer.ts';
+import type { Network } from '../../transport.ts';
+import { failureReplyOf, LeaderSave, type LeaderSaveDeps } from './leader-save.ts';
 import {
   decodeSaveReply,
   decodeSaveRequest,
@@ -14,7 +14,7 @@ import {
   replyOf,
   type SaveReply,
   type SaveRequest,
-} from './save-frames.js';
+} from './save-frames.ts';
 
 /** Chunks are sent only while the connection's backlog is below this, so they delay log entries only briefly. */
 const CONNECTION_BYTES_MAX = 2 * 1024 * 1024;

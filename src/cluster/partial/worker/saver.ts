@@ -6,16 +6,16 @@
 import { randomInt } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
-import { HoldfastError, ioError } from '../../../base/errors.js';
-import { sleep } from '../../../base/timers.js';
-import { writerWithHeadroom } from '../../../disk/log-headroom.js';
-import { ThreadLink } from '../../../native/thread-link.js';
-import type { MemberId, Milliseconds } from '../../../raft/types.js';
-import type { SaveFormat } from '../../../rdb/partial-files.js';
-import { processClock } from '../../clock.js';
-import type { SaveCalls, SaveJob } from '../../partial-protocol.js';
-import type { PartialModeShard } from './partial-shard.js';
-import { POSTPONED_MS_MAX, type SaveReply, type SaveRequest } from './save-frames.js';
+import { HoldfastError, ioError } from '../../../base/errors.ts';
+import { sleep } from '../../../base/timers.ts';
+import { writerWithHeadroom } from '../../../disk/log-headroom.ts';
+import { ThreadLink } from '../../../native/thread-link.ts';
+import type { MemberId, Milliseconds } from '../../../raft/types.ts';
+import type { SaveFormat } from '../../../rdb/partial-files.ts';
+import { processClock } from '../../clock.ts';
+import type { SaveCalls, SaveJob } from '../../partial-protocol.ts';
+import type { PartialModeShard } from './partial-shard.ts';
+import { POSTPONED_MS_MAX, type SaveReply, type SaveRequest } from './save-frames.ts';
 
 /** How many times a save is attempted. Each attempt can pause client writes on all shards. */
 const ATTEMPTS_MAX = 5;

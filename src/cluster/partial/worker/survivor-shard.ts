@@ -1,21 +1,21 @@
 /** Carries out the recovery of one shard (rules H11 and H13). */
 
-import type { LogEnd } from '../../../engine/partial-requests.js';
+import type { LogEnd } from '../../../engine/partial-requests.ts';
 import {
   type Configuration,
   type Member,
   type ShardRecovery,
   votersOf,
   withOnlyVoter,
-} from '../../../raft/configuration.js';
-import { generationOf, startOf } from '../../../raft/partial/generation.js';
-import { hostingOf } from '../../../raft/partial/partial-hosting.js';
-import type { EntryId } from '../../../raft/types.js';
-import type { Watched } from '../../../rdb/index.js';
-import type { ShardDriver } from '../../shard/shard-driver.js';
-import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.js';
-import type { Snapshots } from '../../snapshot/snapshots.js';
-import type { Network } from '../../transport.js';
+} from '../../../raft/configuration.ts';
+import { generationOf, startOf } from '../../../raft/partial/generation.ts';
+import { hostingOf } from '../../../raft/partial/partial-hosting.ts';
+import type { EntryId } from '../../../raft/types.ts';
+import type { Watched } from '../../../rdb/index.ts';
+import type { ShardDriver } from '../../shard/shard-driver.ts';
+import type { SnapshotsDeps } from '../../snapshot/snapshot-deps.ts';
+import type { Snapshots } from '../../snapshot/snapshots.ts';
+import type { Network } from '../../transport.ts';
 
 /** Dependencies of a {@link SurvivorShard}. */
 export interface SurvivorShardDeps

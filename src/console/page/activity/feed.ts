@@ -1,7 +1,7 @@
 /** Follows a stream of commands or messages, and keeps its newest items. */
 import { useEffect, useState } from 'preact/hooks';
-import type { Batch, Failure } from '../../protocol.js';
-import { failureOf, OFFLINE } from '../state/api.js';
+import type { Batch, Failure } from '../../protocol.ts';
+import { failureOf, OFFLINE } from '../state/api.ts';
 
 const ITEMS_MAX = 200;
 

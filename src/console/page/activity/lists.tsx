@@ -1,14 +1,14 @@
 /** The slow log, the live commands, the channels and their messages. */
 import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Bytes, LiveCommand, LiveMessage } from '../../protocol.js';
-import { literalPattern, octetsOf } from '../parts/bytes.js';
-import { Badge, Button, Card, Dot, List, State } from '../parts/controls.js';
-import { clock, counted, latency, whole } from '../parts/format.js';
-import { FailureNotice, Loaded, useLoad } from '../parts/load.js';
-import { Text } from '../parts/text.js';
-import { call, stream } from '../state/api.js';
-import { type Feed, useFeed } from './feed.js';
+import type { Bytes, LiveCommand, LiveMessage } from '../../protocol.ts';
+import { literalPattern, octetsOf } from '../parts/bytes.ts';
+import { Badge, Button, Card, Dot, List, State } from '../parts/controls.tsx';
+import { clock, counted, latency, whole } from '../parts/format.ts';
+import { FailureNotice, Loaded, useLoad } from '../parts/load.tsx';
+import { Text } from '../parts/text.tsx';
+import { call, stream } from '../state/api.ts';
+import { type Feed, useFeed } from './feed.ts';
 
 const POLL_MS = 2_000;
 

@@ -1,11 +1,11 @@
 /** The screen "Activity": what this process has done in the last minutes, and what it does now. */
-import { SAMPLES_MAX, type Sample, STATE_EVERY_MS } from '../../protocol.js';
-import { Scroll, type Tone } from '../parts/controls.js';
-import { compact, latency, size, whole } from '../parts/format.js';
-import { Plot } from '../parts/plot.js';
-import { live } from '../state/connection.js';
-import { useWatched } from '../state/watched.js';
-import { LiveCommands, PubSub, SlowLog } from './lists.js';
+import { SAMPLES_MAX, type Sample, STATE_EVERY_MS } from '../../protocol.ts';
+import { Scroll, type Tone } from '../parts/controls.tsx';
+import { compact, latency, size, whole } from '../parts/format.ts';
+import { Plot } from '../parts/plot.tsx';
+import { live } from '../state/connection.ts';
+import { useWatched } from '../state/watched.ts';
+import { LiveCommands, PubSub, SlowLog } from './lists.tsx';
 
 /** A young process fills the plots sooner, because they start with this period and grow with the samples. */
 const SPAN_MS_MIN = 60_000;

@@ -1,5 +1,5 @@
-import type { ClusterView } from '../../protocol.js';
-import { period } from '../parts/format.js';
+import type { ClusterView } from '../../protocol.ts';
+import { period } from '../parts/format.ts';
 
 /** Summarizes the backup of a store on one machine. */
 export function backupOf({ backup, peers }: ClusterView): {

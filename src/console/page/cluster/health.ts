@@ -1,5 +1,5 @@
-import type { ClusterView } from '../../protocol.js';
-import type { Tone } from '../parts/controls.js';
+import type { ClusterView } from '../../protocol.ts';
+import type { Tone } from '../parts/controls.tsx';
 
 const STATES: Readonly<Record<Exclude<ClusterView['state'], 'ready'>, { tone: Tone; label: string }>> = {
   opening: { tone: 'warn', label: 'Starting' },

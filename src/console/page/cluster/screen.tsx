@@ -1,15 +1,15 @@
 /** The screen "Cluster": whether the store is healthy, and otherwise what is wrong and which page helps. */
-import type { Problem } from '../../../status/problems.js';
-import type { ClusterView } from '../../protocol.js';
-import { Scroll, Stat } from '../parts/controls.js';
-import { counted, date, listed, period } from '../parts/format.js';
-import { Icon } from '../parts/icon.js';
-import { Text } from '../parts/text.js';
-import { connection, live } from '../state/connection.js';
-import { useWatched } from '../state/watched.js';
-import { healthOf } from './health.js';
-import { StorageStats } from './storage.js';
-import { Connections, Events, Moves, Peers, Processes, Shards } from './tables.js';
+import type { Problem } from '../../../status/problems.ts';
+import type { ClusterView } from '../../protocol.ts';
+import { Scroll, Stat } from '../parts/controls.tsx';
+import { counted, date, listed, period } from '../parts/format.ts';
+import { Icon } from '../parts/icon.tsx';
+import { Text } from '../parts/text.tsx';
+import { connection, live } from '../state/connection.ts';
+import { useWatched } from '../state/watched.ts';
+import { healthOf } from './health.ts';
+import { StorageStats } from './storage.tsx';
+import { Connections, Events, Moves, Peers, Processes, Shards } from './tables.tsx';
 
 /** Describes a store without problems. */
 function summaryOf({ kind, peers, shards }: ClusterView): string {

@@ -1,12 +1,12 @@
 /** Where a store on one machine keeps its data, and whether it has a backup. */
 
-import type { ClusterView, StorageView } from '../../protocol.js';
-import { Stat } from '../parts/controls.js';
-import { size } from '../parts/format.js';
-import { Text } from '../parts/text.js';
-import { live } from '../state/connection.js';
-import { useWatched } from '../state/watched.js';
-import { backupOf } from './backup-label.js';
+import type { ClusterView, StorageView } from '../../protocol.ts';
+import { Stat } from '../parts/controls.tsx';
+import { size } from '../parts/format.ts';
+import { Text } from '../parts/text.tsx';
+import { live } from '../state/connection.ts';
+import { useWatched } from '../state/watched.ts';
+import { backupOf } from './backup-label.ts';
 
 function Directory({ hasDir, dir, usedBytes, freeBytes }: StorageView) {
   if (!hasDir) {

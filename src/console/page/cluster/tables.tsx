@@ -1,11 +1,11 @@
 /** The tables of the screen "Cluster". */
-import { type ClusterShard, isConnectedTo } from '../../../status/cluster.js';
-import { type MoveStatus, progressText } from '../../../status/partial.js';
-import type { ClusterEvent, ClusterView, PeerView } from '../../protocol.js';
-import { Badge, Card, Dot, List, Meter, State, Table } from '../parts/controls.js';
-import { clock, whole } from '../parts/format.js';
-import { Icon } from '../parts/icon.js';
-import { Text } from '../parts/text.js';
+import { type ClusterShard, isConnectedTo } from '../../../status/cluster.ts';
+import { type MoveStatus, progressText } from '../../../status/partial.ts';
+import type { ClusterEvent, ClusterView, PeerView } from '../../protocol.ts';
+import { Badge, Card, Dot, List, Meter, State, Table } from '../parts/controls.tsx';
+import { clock, whole } from '../parts/format.ts';
+import { Icon } from '../parts/icon.tsx';
+import { Text } from '../parts/text.tsx';
 
 const idOf = ({ name, address }: PeerView): string => `${name} ${address}`;
 

@@ -1,11 +1,11 @@
 /** The field for a command, with the history, the completion of names, and the syntax of the typed command. */
 import type { TargetedClipboardEvent } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { CommandHelp } from '../../protocol.js';
-import { Badge, Button } from '../parts/controls.js';
-import { useShortcuts } from '../parts/shortcuts.js';
-import { useWatched } from '../state/watched.js';
-import { clear, history, promptOf, terminal } from './terminal.js';
+import type { CommandHelp } from '../../protocol.ts';
+import { Badge, Button } from '../parts/controls.tsx';
+import { useShortcuts } from '../parts/shortcuts.tsx';
+import { useWatched } from '../state/watched.ts';
+import { clear, history, promptOf, terminal } from './terminal.ts';
 
 const SUGGESTIONS_MAX = 8;
 const RUNNING = 'A command is running. Esc stops it.';

@@ -1,8 +1,8 @@
 /** Shows a reply as `redis-cli` prints it. */
 import { Fragment } from 'preact';
-import type { Reply } from '../../protocol.js';
-import { whole } from '../parts/format.js';
-import { Text } from '../parts/text.js';
+import type { Reply } from '../../protocol.ts';
+import { whole } from '../parts/format.ts';
+import { Text } from '../parts/text.tsx';
 
 /** The grid indents the lines of a nested reply, also those that wrap. */
 function Items({ items, omitted }: Extract<Reply, { items: unknown }>) {

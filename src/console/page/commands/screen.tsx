@@ -1,16 +1,16 @@
 /** The screen "Command line". */
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { Reply, Session } from '../../protocol.js';
-import { Button, Scroll, State } from '../parts/controls.js';
-import { Dialog } from '../parts/dialog.js';
-import { latency } from '../parts/format.js';
-import { Reason, useLoad } from '../parts/load.js';
-import { Text } from '../parts/text.js';
-import { call } from '../state/api.js';
-import { useWatched } from '../state/watched.js';
-import { Prompt } from './prompt.js';
-import { ReplyView } from './reply.js';
-import { clear, type Entry, run, stopStreaming, terminal } from './terminal.js';
+import type { Reply, Session } from '../../protocol.ts';
+import { Button, Scroll, State } from '../parts/controls.tsx';
+import { Dialog } from '../parts/dialog.tsx';
+import { latency } from '../parts/format.ts';
+import { Reason, useLoad } from '../parts/load.tsx';
+import { Text } from '../parts/text.tsx';
+import { call } from '../state/api.ts';
+import { useWatched } from '../state/watched.ts';
+import { Prompt } from './prompt.tsx';
+import { ReplyView } from './reply.tsx';
+import { clear, type Entry, run, stopStreaming, terminal } from './terminal.ts';
 
 const EXAMPLES = ['PING', 'DBSIZE', 'SCAN 0', 'INFO keyspace'];
 /** The commands for which `redis-cli` prints a string without quotes. */

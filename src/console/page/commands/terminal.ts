@@ -1,8 +1,8 @@
 /** The commands that the user has run, and their replies. They stay while another screen is open. */
-import type { CommandLine, Failure, Reply } from '../../protocol.js';
-import { failureOf, OFFLINE, stream } from '../state/api.js';
-import { saved } from '../state/saved.js';
-import { Watched } from '../state/watched.js';
+import type { CommandLine, Failure, Reply } from '../../protocol.ts';
+import { failureOf, OFFLINE, stream } from '../state/api.ts';
+import { saved } from '../state/saved.ts';
+import { Watched } from '../state/watched.ts';
 
 const ENTRIES_MAX = 100;
 /** The newest replies that are kept of `SUBSCRIBE` or `MONITOR`. */

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { Bytes } from '../../protocol.js';
-import { Button } from '../parts/controls.js';
-import type { IconName } from '../parts/icon.js';
+import type { Bytes } from '../../protocol.ts';
+import { Button } from '../parts/controls.tsx';
+import type { IconName } from '../parts/icon.tsx';
 
 const FEEDBACK_MS = 1_500;
 

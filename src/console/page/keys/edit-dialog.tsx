@@ -1,12 +1,12 @@
 /** The dialogs that change a key or create one. */
 import { useId, useState } from 'preact/hooks';
-import { type Bytes, type Edit, KEY_TYPES, type KeyRequest, type KeyType } from '../../protocol.js';
-import { hexOf, parseHex } from '../parts/bytes.js';
-import { Choice } from '../parts/controls.js';
-import { Dialog } from '../parts/dialog.js';
-import { Text } from '../parts/text.js';
-import { call } from '../state/api.js';
-import { ADD, type Field, type Form, invalid } from './forms.js';
+import { type Bytes, type Edit, KEY_TYPES, type KeyRequest, type KeyType } from '../../protocol.ts';
+import { hexOf, parseHex } from '../parts/bytes.ts';
+import { Choice } from '../parts/controls.tsx';
+import { Dialog } from '../parts/dialog.tsx';
+import { Text } from '../parts/text.tsx';
+import { call } from '../state/api.ts';
+import { ADD, type Field, type Form, invalid } from './forms.ts';
 
 /** The content of a field. */
 interface Draft {

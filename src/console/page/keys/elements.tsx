@@ -12,22 +12,22 @@ import {
   PAGE_ROWS,
   type Row,
   type ValueRequest,
-} from '../../protocol.js';
-import { startsWith } from '../parts/bytes.js';
-import { Button, Choice, State, Table } from '../parts/controls.js';
-import { Dialog } from '../parts/dialog.js';
-import { counted, whole } from '../parts/format.js';
-import { FailureNotice, Loaded, useLoad } from '../parts/load.js';
-import { Text } from '../parts/text.js';
-import { DateOf } from '../parts/time.js';
-import { call, failureOf } from '../state/api.js';
-import { SearchBox } from './filter-bar.js';
-import { additionForm, COLLECTIONS, type Collection, invalid } from './forms.js';
-import type { ValueProps } from './key-pane.js';
-import { Groups, Unavailable, useExpiries } from './metadata.js';
-import { Pager, usePaging } from './pager.js';
-import { Chunks } from './string-value.js';
-import { UNITS } from './type-badge.js';
+} from '../../protocol.ts';
+import { startsWith } from '../parts/bytes.ts';
+import { Button, Choice, State, Table } from '../parts/controls.tsx';
+import { Dialog } from '../parts/dialog.tsx';
+import { counted, whole } from '../parts/format.ts';
+import { FailureNotice, Loaded, useLoad } from '../parts/load.tsx';
+import { Text } from '../parts/text.tsx';
+import { DateOf } from '../parts/time.tsx';
+import { call, failureOf } from '../state/api.ts';
+import { SearchBox } from './filter-bar.tsx';
+import { additionForm, COLLECTIONS, type Collection, invalid } from './forms.ts';
+import type { ValueProps } from './key-pane.tsx';
+import { Groups, Unavailable, useExpiries } from './metadata.tsx';
+import { Pager, usePaging } from './pager.tsx';
+import { Chunks } from './string-value.tsx';
+import { UNITS } from './type-badge.tsx';
 
 /** A search without a match continues by itself for this number of requests, and then waits for the user. */
 const REQUESTS_MAX = 10;

@@ -1,13 +1,13 @@
 /** The search, and the choice of a type and a database. */
 import type { Ref } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { type Database, KEY_TYPES, type KeyType } from '../../protocol.js';
-import { literalPattern } from '../parts/bytes.js';
-import { Choice } from '../parts/controls.js';
-import { Icon } from '../parts/icon.js';
-import { useShortcuts } from '../parts/shortcuts.js';
-import { useWatched, Watched } from '../state/watched.js';
-import type { Filter } from './tree-model.js';
+import { type Database, KEY_TYPES, type KeyType } from '../../protocol.ts';
+import { literalPattern } from '../parts/bytes.ts';
+import { Choice } from '../parts/controls.tsx';
+import { Icon } from '../parts/icon.tsx';
+import { useShortcuts } from '../parts/shortcuts.tsx';
+import { useWatched, Watched } from '../state/watched.ts';
+import type { Filter } from './tree-model.ts';
 
 /** Each search reads all keys, so it starts only after a pause in the typing. */
 const TYPING_MS = 250;

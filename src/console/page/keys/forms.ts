@@ -1,6 +1,6 @@
 /** The changes that the page offers: for each, the fields that the user fills in, and the request that results. */
-import type { Bytes, Edit, Expectation, KeyType } from '../../protocol.js';
-import { FailureError } from '../state/api.js';
+import type { Bytes, Edit, Expectation, KeyType } from '../../protocol.ts';
+import { FailureError } from '../state/api.ts';
 
 export interface Field {
   readonly label: string;

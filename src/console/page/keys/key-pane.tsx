@@ -1,18 +1,18 @@
 /** The open key: its name, its facts, its value, and the buttons that change it. */
 import { useState } from 'preact/hooks';
-import type { Bytes, Edit, KeyDetails, KeyRequest } from '../../protocol.js';
-import { Button, State } from '../parts/controls.js';
-import { counted, size } from '../parts/format.js';
-import { Loaded, useLoad } from '../parts/load.js';
-import { Text } from '../parts/text.js';
-import { Age, Expiry } from '../parts/time.js';
-import { call } from '../state/api.js';
-import { CopyButton } from './copy-button.js';
-import { EditDialog } from './edit-dialog.js';
-import { Elements } from './elements.js';
-import { DELETE_KEY, expiryForm, type Form, renameForm } from './forms.js';
-import { StringValue } from './string-value.js';
-import { isKeyType, TypeBadge, UNITS } from './type-badge.js';
+import type { Bytes, Edit, KeyDetails, KeyRequest } from '../../protocol.ts';
+import { Button, State } from '../parts/controls.tsx';
+import { counted, size } from '../parts/format.ts';
+import { Loaded, useLoad } from '../parts/load.tsx';
+import { Text } from '../parts/text.tsx';
+import { Age, Expiry } from '../parts/time.tsx';
+import { call } from '../state/api.ts';
+import { CopyButton } from './copy-button.tsx';
+import { EditDialog } from './edit-dialog.tsx';
+import { Elements } from './elements.tsx';
+import { DELETE_KEY, expiryForm, type Form, renameForm } from './forms.ts';
+import { StringValue } from './string-value.tsx';
+import { isKeyType, TypeBadge, UNITS } from './type-badge.tsx';
 
 interface LoadedKey {
   details: KeyDetails;

@@ -1,14 +1,14 @@
 /** What a value has besides its elements: the expiries of the fields of a hash, and the consumer groups of a stream. */
 import { useState } from 'preact/hooks';
-import type { Failure, Group, KeyDetails, KeyRequest, Row } from '../../protocol.js';
-import { Notice, Table } from '../parts/controls.js';
-import { Dialog } from '../parts/dialog.js';
-import { counted, period, whole } from '../parts/format.js';
-import { type Load, Reason, useLoad } from '../parts/load.js';
-import { Text } from '../parts/text.js';
-import { DateOf, Expiry } from '../parts/time.js';
-import { call } from '../state/api.js';
-import type { ValueProps } from './key-pane.js';
+import type { Failure, Group, KeyDetails, KeyRequest, Row } from '../../protocol.ts';
+import { Notice, Table } from '../parts/controls.tsx';
+import { Dialog } from '../parts/dialog.tsx';
+import { counted, period, whole } from '../parts/format.ts';
+import { type Load, Reason, useLoad } from '../parts/load.tsx';
+import { Text } from '../parts/text.tsx';
+import { DateOf, Expiry } from '../parts/time.tsx';
+import { call } from '../state/api.ts';
+import type { ValueProps } from './key-pane.tsx';
 
 export function Unavailable({ what, failure }: { what: string; failure: Failure }) {
   return (

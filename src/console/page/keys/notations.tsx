@@ -1,8 +1,8 @@
 /** Bytes as indented JSON, and as a hex dump. */
 import type { ComponentChild } from 'preact';
-import type { Bytes } from '../../protocol.js';
-import { hexOf, octetsOf } from '../parts/bytes.js';
-import { visibleBlock } from '../parts/text.js';
+import type { Bytes } from '../../protocol.ts';
+import { hexOf, octetsOf } from '../parts/bytes.ts';
+import { visibleBlock } from '../parts/text.tsx';
 
 /** The indentation of 30,000 nested arrays would need gigabytes. */
 const DEPTH_MAX = 40;

@@ -1,9 +1,9 @@
 /** What the space for a value shows while no key is open: where the memory goes. */
-import type { Folder, Subfolder } from '../../protocol.js';
-import { Meter, State } from '../parts/controls.js';
-import { counted, size } from '../parts/format.js';
-import { Text } from '../parts/text.js';
-import type { TreeModel } from './tree-model.js';
+import type { Folder, Subfolder } from '../../protocol.ts';
+import { Meter, State } from '../parts/controls.tsx';
+import { counted, size } from '../parts/format.ts';
+import { Text } from '../parts/text.tsx';
+import type { TreeModel } from './tree-model.ts';
 
 const PREFIXES_MAX = 12;
 

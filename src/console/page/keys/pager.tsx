@@ -1,7 +1,7 @@
 /** Moves through the pages of a value. The server has cursors only for the next page, so the page remembers the others. */
 import { useState } from 'preact/hooks';
-import { PAGE_ROWS } from '../../protocol.js';
-import { Button } from '../parts/controls.js';
+import { PAGE_ROWS } from '../../protocol.ts';
+import { Button } from '../parts/controls.tsx';
 
 export interface Paging {
   /** The part of a request that selects the current page. */

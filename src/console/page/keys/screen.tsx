@@ -1,22 +1,22 @@
 /** The screen "Keys": the tree, and beside it the open key. A phone shows one of them at a time. */
 import { useEffect, useState } from 'preact/hooks';
-import type { Bytes, Session } from '../../protocol.js';
-import { StorageSummary } from '../cluster/storage.js';
-import { parseHex } from '../parts/bytes.js';
-import { Button, Meter, State } from '../parts/controls.js';
-import { counted, size } from '../parts/format.js';
-import { Failed, useLoad } from '../parts/load.js';
-import { Age } from '../parts/time.js';
-import { call } from '../state/api.js';
-import { connection, live } from '../state/connection.js';
-import { hrefOf, navigate, route } from '../state/route.js';
-import { useWatched } from '../state/watched.js';
-import { NewKeyDialog } from './edit-dialog.js';
-import { Filters, filterOf, NO_SEARCH, SearchField, search } from './filter-bar.js';
-import { KeyPane } from './key-pane.js';
-import { Overview } from './overview.js';
-import { Tree } from './tree.js';
-import { type Filter, TreeModel } from './tree-model.js';
+import type { Bytes, Session } from '../../protocol.ts';
+import { StorageSummary } from '../cluster/storage.tsx';
+import { parseHex } from '../parts/bytes.ts';
+import { Button, Meter, State } from '../parts/controls.tsx';
+import { counted, size } from '../parts/format.ts';
+import { Failed, useLoad } from '../parts/load.tsx';
+import { Age } from '../parts/time.tsx';
+import { call } from '../state/api.ts';
+import { connection, live } from '../state/connection.ts';
+import { hrefOf, navigate, route } from '../state/route.ts';
+import { useWatched } from '../state/watched.ts';
+import { NewKeyDialog } from './edit-dialog.tsx';
+import { Filters, filterOf, NO_SEARCH, SearchField, search } from './filter-bar.tsx';
+import { KeyPane } from './key-pane.tsx';
+import { Overview } from './overview.tsx';
+import { Tree } from './tree.tsx';
+import { type Filter, TreeModel } from './tree-model.ts';
 
 /** The model outlives the screen, so that the folders are still open after a look at another screen. */
 let kept: TreeModel | undefined;

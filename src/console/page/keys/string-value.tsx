@@ -1,19 +1,19 @@
 /** Shows a string or one element, in chunks, as JSON, text or hex. */
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { CHUNK_BYTES, type Chunk } from '../../protocol.js';
-import { Button, Choice, Scroll } from '../parts/controls.js';
-import { size, whole } from '../parts/format.js';
-import { Loaded, useLoad } from '../parts/load.js';
-import { Text } from '../parts/text.js';
-import { DateOf } from '../parts/time.js';
-import { call } from '../state/api.js';
-import { useWatched, Watched } from '../state/watched.js';
-import { CopyButton } from './copy-button.js';
-import { invalid, stringForm } from './forms.js';
-import type { ValueProps } from './key-pane.js';
-import { formatJson, hexDump, isJsonContainer } from './notations.js';
-import { Pager, type Paging, usePaging } from './pager.js';
+import { CHUNK_BYTES, type Chunk } from '../../protocol.ts';
+import { Button, Choice, Scroll } from '../parts/controls.tsx';
+import { size, whole } from '../parts/format.ts';
+import { Loaded, useLoad } from '../parts/load.tsx';
+import { Text } from '../parts/text.tsx';
+import { DateOf } from '../parts/time.tsx';
+import { call } from '../state/api.ts';
+import { useWatched, Watched } from '../state/watched.ts';
+import { CopyButton } from './copy-button.tsx';
+import { invalid, stringForm } from './forms.ts';
+import type { ValueProps } from './key-pane.tsx';
+import { formatJson, hexDump, isJsonContainer } from './notations.tsx';
+import { Pager, type Paging, usePaging } from './pager.tsx';
 
 /** JSON can only be formatted as a whole. Up to this size, the page loads all of its chunks. */
 const JSON_BYTES_MAX = 256 * 1024;

@@ -7,11 +7,11 @@ import {
   type KeyEntry,
   type Subfolder,
   type TreeRequest,
-} from '../../protocol.js';
-import { after, hexOf, startsWith } from '../parts/bytes.js';
-import { FailureError, failureOf, OFFLINE, stream } from '../state/api.js';
-import { live } from '../state/connection.js';
-import { Watched } from '../state/watched.js';
+} from '../../protocol.ts';
+import { after, hexOf, startsWith } from '../parts/bytes.ts';
+import { FailureError, failureOf, OFFLINE, stream } from '../state/api.ts';
+import { live } from '../state/connection.ts';
+import { Watched } from '../state/watched.ts';
 
 const SMALL_KEYS_MAX = 50_000;
 /** A scan of this number of keys is cheap enough to repeat every second. A larger store waits longer in proportion. */

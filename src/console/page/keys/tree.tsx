@@ -1,11 +1,11 @@
 /** The tree of keys. Only the rows in view exist as elements, so the number of loaded keys does not slow the page. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Bytes } from '../../protocol.js';
-import { counted, roughPeriod, size } from '../parts/format.js';
-import { Icon } from '../parts/icon.js';
-import { Text } from '../parts/text.js';
-import { keyRowId, type Listing, type TreeModel, type TreeRow } from './tree-model.js';
-import { TypeBadge } from './type-badge.js';
+import type { Bytes } from '../../protocol.ts';
+import { counted, roughPeriod, size } from '../parts/format.ts';
+import { Icon } from '../parts/icon.tsx';
+import { Text } from '../parts/text.tsx';
+import { keyRowId, type Listing, type TreeModel, type TreeRow } from './tree-model.ts';
+import { TypeBadge } from './type-badge.tsx';
 
 const ROW_PX = matchMedia('(pointer: coarse)').matches ? 38 : 28;
 const INDENT_PX = 14;

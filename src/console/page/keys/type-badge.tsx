@@ -1,5 +1,5 @@
-import type { KeyType } from '../../protocol.js';
-import { Text } from '../parts/text.js';
+import type { KeyType } from '../../protocol.ts';
+import { Text } from '../parts/text.tsx';
 
 /** For each type: what its `length` counts, in the singular and the plural. */
 export const UNITS: Readonly<Record<KeyType, readonly [string, string]>> = {

@@ -1,5 +1,5 @@
 /** Conversions of the protocol's `Bytes`, which are a string if they are valid UTF-8, and otherwise hex digits. */
-import type { Bytes } from '../../protocol.js';
+import type { Bytes } from '../../protocol.ts';
 
 const ENCODER = new TextEncoder();
 /** Without `ignoreBOM`, the decoder would drop a byte order mark, and the page would name another key. */

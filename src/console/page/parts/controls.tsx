@@ -1,7 +1,7 @@
 /** Small elements that all screens share. Their classes are in `styles/controls.css`. */
 import type { ComponentChild, ComponentChildren } from 'preact';
 import { useId } from 'preact/hooks';
-import { Icon, type IconName } from './icon.js';
+import { Icon, type IconName } from './icon.tsx';
 
 /** The meaning of a colour. Text or an icon always carries the same meaning, for readers that cannot see colours. */
 export type Tone = 'plain' | 'accent' | 'good' | 'warn' | 'bad';

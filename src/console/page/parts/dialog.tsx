@@ -1,10 +1,10 @@
 /** A modal dialog. The element of the browser traps the focus, closes at Escape, and then returns the focus. */
 import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { Failure } from '../../protocol.js';
-import { failureOf, OFFLINE } from '../state/api.js';
-import { Button, Notice } from './controls.js';
-import { Reason } from './load.js';
+import type { Failure } from '../../protocol.ts';
+import { failureOf, OFFLINE } from '../state/api.ts';
+import { Button, Notice } from './controls.tsx';
+import { Reason } from './load.tsx';
 
 /** The main button of a dialog. The dialog closes when `run` resolves, and shows the reason when it rejects. */
 export interface Action {

@@ -1,12 +1,12 @@
 /** Data that a component requests, and the states in which it is missing. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Failure } from '../../protocol.js';
-import { failureOf } from '../state/api.js';
-import { connection } from '../state/connection.js';
-import { useWatched } from '../state/watched.js';
-import { Button, Loading, Notice, State } from './controls.js';
-import { Text } from './text.js';
+import type { Failure } from '../../protocol.ts';
+import { failureOf } from '../state/api.ts';
+import { connection } from '../state/connection.ts';
+import { useWatched } from '../state/watched.ts';
+import { Button, Loading, Notice, State } from './controls.tsx';
+import { Text } from './text.tsx';
 
 export interface Load<T> {
   /** The last result. It stays while the next one is loading, so that the screen does not flicker. */

@@ -1,9 +1,9 @@
 /** A plot of values over time, with a legend that shows the newest values, or those under the pointer. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import UPlot from 'uplot';
-import { useTheme } from '../state/theme.js';
-import { Card, Dot, type Tone } from './controls.js';
-import { clock, compact } from './format.js';
+import { useTheme } from '../state/theme.ts';
+import { Card, Dot, type Tone } from './controls.tsx';
+import { clock, compact } from './format.ts';
 
 export interface Line {
   readonly label: string;

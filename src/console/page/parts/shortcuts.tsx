@@ -1,7 +1,7 @@
 /** Keys that work outside of the fields, and the dialog that lists them. */
 import { Fragment } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
-import { Dialog } from './dialog.js';
+import { Dialog } from './dialog.tsx';
 
 const SHORTCUTS = [
   ['1 2 3 …', 'Go to a screen'],

@@ -1,8 +1,8 @@
 /** Shows text that a stranger may have chosen. All keys, values, names and messages pass through {@link Text}. */
 import type { ComponentChild } from 'preact';
-import type { Bytes, Excerpt } from '../../protocol.js';
-import { octetsOf } from './bytes.js';
-import { size } from './format.js';
+import type { Bytes, Excerpt } from '../../protocol.ts';
+import { octetsOf } from './bytes.ts';
+import { size } from './format.ts';
 
 /** The characters that are shown of a text on one line. More would not fit, and would slow the layout of long lists. */
 const LINE_CHARACTERS_MAX = 300;

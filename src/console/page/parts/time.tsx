@@ -1,7 +1,7 @@
 /** Shows points in time. Those that are relative to now count on without further requests. */
 import { useEffect, useState } from 'preact/hooks';
-import type { Bytes } from '../../protocol.js';
-import { date, period, roughPeriod } from './format.js';
+import type { Bytes } from '../../protocol.ts';
+import { date, period, roughPeriod } from './format.ts';
 
 /** Milliseconds since 1970 for the years 2001 to 2065, alone or as the start of the id of a stream entry. */
 const TIMESTAMP = /^[12]\d{12}(?=([.-]\d+)?$)/;

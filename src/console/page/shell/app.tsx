@@ -1,22 +1,22 @@
 /** The frame of the page: the navigation, the health of the store, and the current screen. */
 import type { ComponentChildren, ComponentType } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
-import type { Session } from '../../protocol.js';
-import { ActivityScreen } from '../activity/screen.js';
-import { healthOf } from '../cluster/health.js';
-import { ClusterScreen } from '../cluster/screen.js';
-import { CommandScreen } from '../commands/screen.js';
-import { KeysScreen } from '../keys/screen.js';
-import { Badge, Button, Dot, Loading, Notice, State } from '../parts/controls.js';
-import { clock } from '../parts/format.js';
-import { Icon, type IconName } from '../parts/icon.js';
-import { ShortcutList, useShortcuts } from '../parts/shortcuts.js';
-import { Text } from '../parts/text.js';
-import { type Connection, connection, isRefusal, live } from '../state/connection.js';
-import { hrefOf, navigate, route } from '../state/route.js';
-import { switchTheme } from '../state/theme.js';
-import { useWatched } from '../state/watched.js';
-import { Gate } from './gate.js';
+import type { Session } from '../../protocol.ts';
+import { ActivityScreen } from '../activity/screen.tsx';
+import { healthOf } from '../cluster/health.ts';
+import { ClusterScreen } from '../cluster/screen.tsx';
+import { CommandScreen } from '../commands/screen.tsx';
+import { KeysScreen } from '../keys/screen.tsx';
+import { Badge, Button, Dot, Loading, Notice, State } from '../parts/controls.tsx';
+import { clock } from '../parts/format.ts';
+import { Icon, type IconName } from '../parts/icon.tsx';
+import { ShortcutList, useShortcuts } from '../parts/shortcuts.tsx';
+import { Text } from '../parts/text.tsx';
+import { type Connection, connection, isRefusal, live } from '../state/connection.ts';
+import { hrefOf, navigate, route } from '../state/route.ts';
+import { switchTheme } from '../state/theme.ts';
+import { useWatched } from '../state/watched.ts';
+import { Gate } from './gate.tsx';
 
 interface Screen {
   readonly name: string;

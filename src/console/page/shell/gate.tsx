@@ -1,9 +1,9 @@
 /** What the page shows instead of its screens while the server refuses it. */
 import { useState } from 'preact/hooks';
-import type { Failure } from '../../protocol.js';
-import { Button, State } from '../parts/controls.js';
-import { Text } from '../parts/text.js';
-import { acceptToken, token, tokenIn } from '../state/token.js';
+import type { Failure } from '../../protocol.ts';
+import { Button, State } from '../parts/controls.tsx';
+import { Text } from '../parts/text.tsx';
+import { acceptToken, token, tokenIn } from '../state/token.ts';
 
 function TokenForm() {
   const [text, setText] = useState('');

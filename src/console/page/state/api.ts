@@ -6,8 +6,8 @@ import {
   type Failure,
   type Streams,
   TOKEN_HEADER,
-} from '../../protocol.js';
-import { token } from './token.js';
+} from '../../protocol.ts';
+import { token } from './token.ts';
 
 /** A request that has failed, or input that the page refuses to send. */
 export class FailureError extends Error implements Failure {

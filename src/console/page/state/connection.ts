@@ -8,10 +8,10 @@ import {
   type Session,
   STATE_EVERY_MS,
   type StateLine,
-} from '../../protocol.js';
-import { call, failureOf, OFFLINE, stream } from './api.js';
-import { token } from './token.js';
-import { Watched } from './watched.js';
+} from '../../protocol.ts';
+import { call, failureOf, OFFLINE, stream } from './api.ts';
+import { token } from './token.ts';
+import { Watched } from './watched.ts';
 
 /** A paused process or a cut network closes no socket, so only silence reveals them. */
 const SILENCE_MS = 5 * STATE_EVERY_MS;

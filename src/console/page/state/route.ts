@@ -1,7 +1,7 @@
 /** The screen and the open key are in the fragment, such as `#/keys?key=a`. So reloads and the back button work. */
 
-import { acceptToken, tokenIn } from './token.js';
-import { Watched } from './watched.js';
+import { acceptToken, tokenIn } from './token.ts';
+import { Watched } from './watched.ts';
 
 export interface Route {
   /** Empty until the page has chosen its first screen. */

@@ -1,7 +1,7 @@
 /** Light or dark. The page follows the system until the user chooses the other theme. */
 
-import { saved } from './saved.js';
-import { useWatched, Watched } from './watched.js';
+import { saved } from './saved.ts';
+import { useWatched, Watched } from './watched.ts';
 
 type Theme = 'light' | 'dark';
 

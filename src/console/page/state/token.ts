@@ -1,7 +1,7 @@
 /** The secret that each request carries. It is kept for the tab only, so it survives a reload and then disappears. */
-import { TOKEN_PARAMETER } from '../../protocol.js';
-import { saved } from './saved.js';
-import { Watched } from './watched.js';
+import { TOKEN_PARAMETER } from '../../protocol.ts';
+import { saved } from './saved.ts';
+import { Watched } from './watched.ts';
 
 const stored = saved('sessionStorage', 'token');
 

@@ -1,19 +1,19 @@
 /** Finds the server that a restore or a save talks to, and whether it is a holdfast peer. */
-import { backoffMs, type PauseRange } from '../../../base/backoff.js';
-import { HoldfastError } from '../../../base/errors.js';
-import { performance, sleep } from '../../../base/timers.js';
-import { noListenerText, parseAddress } from '../../../net/address.js';
+import { backoffMs, type PauseRange } from '../../../base/backoff.ts';
+import { HoldfastError } from '../../../base/errors.ts';
+import { performance, sleep } from '../../../base/timers.ts';
+import { noListenerText, parseAddress } from '../../../net/address.ts';
 import {
   isRedisAddress,
   type RedisAddress,
   redisAt,
   redisLabel,
-} from '../../../resp/client/redis-address.js';
-import { type ConnectLimits, codeOf } from '../../../resp/client/redis-client.js';
-import { RedisConnection } from '../../../resp/client/redis-connection.js';
-import { patiently } from '../../../resp/client/replica.js';
-import { isTemporaryForReplica } from '../../../resp/client/temporary-errors.js';
-import type { RemoteOptions } from './index.js';
+} from '../../../resp/client/redis-address.ts';
+import { type ConnectLimits, codeOf } from '../../../resp/client/redis-client.ts';
+import { RedisConnection } from '../../../resp/client/redis-connection.ts';
+import { patiently } from '../../../resp/client/replica.ts';
+import { isTemporaryForReplica } from '../../../resp/client/temporary-errors.ts';
+import type { RemoteOptions } from './index.ts';
 
 /** The addresses that the user has given. */
 export type Addresses = readonly [RedisAddress, ...RedisAddress[]];

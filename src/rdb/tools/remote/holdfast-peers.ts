@@ -1,14 +1,14 @@
 /** The choice of the peer through which a restore writes to a holdfast cluster. */
 
-import { logBug, rethrowBug } from '../../../base/bugs.js';
-import { HoldfastError } from '../../../base/errors.js';
-import { sleep } from '../../../base/timers.js';
-import { isLoopback, splitAddress } from '../../../net/address.js';
-import { type RedisAddress, redisLabel } from '../../../resp/client/redis-address.js';
-import type { ConnectLimits } from '../../../resp/client/redis-client.js';
-import { RedisConnection } from '../../../resp/client/redis-connection.js';
-import { nodesOf } from '../../../resp/client/redis-slots.js';
-import type { Contact } from './first-contact.js';
+import { logBug, rethrowBug } from '../../../base/bugs.ts';
+import { HoldfastError } from '../../../base/errors.ts';
+import { sleep } from '../../../base/timers.ts';
+import { isLoopback, splitAddress } from '../../../net/address.ts';
+import { type RedisAddress, redisLabel } from '../../../resp/client/redis-address.ts';
+import type { ConnectLimits } from '../../../resp/client/redis-client.ts';
+import { RedisConnection } from '../../../resp/client/redis-connection.ts';
+import { nodesOf } from '../../../resp/client/redis-slots.ts';
+import type { Contact } from './first-contact.ts';
 
 /**
  * A machine that loses its power or its network closes no connection. A missing reply to a key does not show this, because

@@ -1,22 +1,22 @@
 /** Restores RDB files to running stores, Redis servers and Redis Clusters, and saves their data as RDB files. */
 
-import { HoldfastError, ioError } from '../../../base/errors.js';
-import { isError } from '../../../base/kinds.js';
-import { performance } from '../../../base/timers.js';
-import type { ClientTlsOptions } from '../../../options/tls.js';
-import { NewFile } from '../../../platform/new-file.js';
-import { consistencyOf } from '../../consistency.js';
-import { checkMayReplace } from '../../partial-files.js';
-import type { SkipUnsupported } from '../../unsupported.js';
-import type { KeySelection } from '../selection.js';
-import { addressesOf } from './first-contact.js';
-import { checkRestoreOptions, checkSaveOptions } from './options.js';
-import { dumpRedis } from './redis-save.js';
-import type { RestoreReport, SaveReport } from './report.js';
-import { type Conflict, type RestoreProgress, restoreTo } from './restore-run.js';
+import { HoldfastError, ioError } from '../../../base/errors.ts';
+import { isError } from '../../../base/kinds.ts';
+import { performance } from '../../../base/timers.ts';
+import type { ClientTlsOptions } from '../../../options/tls.ts';
+import { NewFile } from '../../../platform/new-file.ts';
+import { consistencyOf } from '../../consistency.ts';
+import { checkMayReplace } from '../../partial-files.ts';
+import type { SkipUnsupported } from '../../unsupported.ts';
+import type { KeySelection } from '../selection.ts';
+import { addressesOf } from './first-contact.ts';
+import { checkRestoreOptions, checkSaveOptions } from './options.ts';
+import { dumpRedis } from './redis-save.ts';
+import type { RestoreReport, SaveReport } from './report.ts';
+import { type Conflict, type RestoreProgress, restoreTo } from './restore-run.ts';
 
-export { type RefusedKey, RestoreError, type RestoreReport, type SaveReport } from './report.js';
-export type { Conflict, RestoreProgress } from './restore-run.js';
+export { type RefusedKey, RestoreError, type RestoreReport, type SaveReport } from './report.ts';
+export type { Conflict, RestoreProgress } from './restore-run.ts';
 
 /** How to connect to a store or to Redis. */
 export interface RemoteOptions {

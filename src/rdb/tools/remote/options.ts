@@ -1,8 +1,8 @@
-import { checkOptions } from '../../options.js';
-import { checkVersion } from '../../save.js';
-import { checkSelection } from '../selection.js';
-import type { RemoteOptions, RestoreRdbOptions, SaveRdbOptions } from './index.js';
-import type { Conflict } from './restore-run.js';
+import { checkOptions } from '../../options.ts';
+import { checkVersion } from '../../save.ts';
+import { checkSelection } from '../selection.ts';
+import type { RemoteOptions, RestoreRdbOptions, SaveRdbOptions } from './index.ts';
+import type { Conflict } from './restore-run.ts';
 
 const TIMEOUT_MS = 2_000;
 const RETRY_MS = 60_000;

@@ -1,6 +1,6 @@
-import { decodeArguments } from '../../../resp/codec/request-parser.js';
-import { LIBRARY_SLOT, REFUSED_SLOT, records } from '../../index.js';
-import type { RestoreKey } from './restore-key.js';
+import { decodeArguments } from '../../../resp/codec/request-parser.ts';
+import { LIBRARY_SLOT, REFUSED_SLOT, records } from '../../index.ts';
+import type { RestoreKey } from './restore-key.ts';
 
 /** A key to send, or one that cannot be sent. */
 export type FileKey =

@@ -1,17 +1,17 @@
 /** Saves the data of a holdfast peer, of a Redis server, or of all masters of a Redis Cluster as a single file. */
 import { isAbsolute } from 'node:path';
-import { HoldfastError } from '../../../base/errors.js';
-import { keepHeadroom } from '../../../disk/log-headroom.js';
-import type { NewFile } from '../../../platform/new-file.js';
-import { isDataDirectory } from '../../../platform/ownership.js';
-import { type RedisAddress, redisLabel, serverAt } from '../../../resp/client/redis-address.js';
-import { type ReachOptions, RedisConnection } from '../../../resp/client/redis-connection.js';
-import { mastersOf, type SlotRange, slotRanges } from '../../../resp/client/redis-slots.js';
-import { type DumpOptions, patiently, takeDump } from '../../../resp/client/replica.js';
-import { MISSING_SHARDS, PER_SHARD_FIELD } from '../../consistency.js';
-import { joinFiles } from '../../join.js';
-import { inspectRdb, type Report } from '../inspect.js';
-import { type Addresses, firstContact } from './first-contact.js';
+import { HoldfastError } from '../../../base/errors.ts';
+import { keepHeadroom } from '../../../disk/log-headroom.ts';
+import type { NewFile } from '../../../platform/new-file.ts';
+import { isDataDirectory } from '../../../platform/ownership.ts';
+import { type RedisAddress, redisLabel, serverAt } from '../../../resp/client/redis-address.ts';
+import { type ReachOptions, RedisConnection } from '../../../resp/client/redis-connection.ts';
+import { mastersOf, type SlotRange, slotRanges } from '../../../resp/client/redis-slots.ts';
+import { type DumpOptions, patiently, takeDump } from '../../../resp/client/replica.ts';
+import { MISSING_SHARDS, PER_SHARD_FIELD } from '../../consistency.ts';
+import { joinFiles } from '../../join.ts';
+import { inspectRdb, type Report } from '../inspect.ts';
+import { type Addresses, firstContact } from './first-contact.ts';
 
 /** Options of a save. */
 export interface PsyncOptions extends DumpOptions {

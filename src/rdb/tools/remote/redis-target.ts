@@ -2,21 +2,21 @@
  * Restores keys to a holdfast cluster, a Redis server, or the masters of a Redis Cluster. Requests for the same server are
  * sent together. Redirections update the known slots.
  */
-import { rethrowBug } from '../../../base/bugs.js';
-import { HoldfastError } from '../../../base/errors.js';
-import { limits } from '../../../base/limits.js';
-import type { ReplyValue } from '../../../native/addon.js';
-import { type RedisAddress, redisLabel, serverAt } from '../../../resp/client/redis-address.js';
-import type { ConnectLimits } from '../../../resp/client/redis-client.js';
-import { RedisConnection } from '../../../resp/client/redis-connection.js';
-import { RedisConnections } from '../../../resp/client/redis-connections.js';
-import { SlotMap, slotRanges } from '../../../resp/client/redis-slots.js';
-import { isTemporaryForRestore } from '../../../resp/client/temporary-errors.js';
-import { thrownBy } from '../../../resp/codec/encode.js';
-import { type Addresses, awaitContact, type Contact } from './first-contact.js';
-import { HoldfastPeers } from './holdfast-peers.js';
-import { commonFormat, formatOf } from './redis-version.js';
-import { argvOfKey, isConflict, type RestoreKey, type Verdict, worstOf } from './restore-key.js';
+import { rethrowBug } from '../../../base/bugs.ts';
+import { HoldfastError } from '../../../base/errors.ts';
+import { limits } from '../../../base/limits.ts';
+import type { ReplyValue } from '../../../native/addon.ts';
+import { type RedisAddress, redisLabel, serverAt } from '../../../resp/client/redis-address.ts';
+import type { ConnectLimits } from '../../../resp/client/redis-client.ts';
+import { RedisConnection } from '../../../resp/client/redis-connection.ts';
+import { RedisConnections } from '../../../resp/client/redis-connections.ts';
+import { SlotMap, slotRanges } from '../../../resp/client/redis-slots.ts';
+import { isTemporaryForRestore } from '../../../resp/client/temporary-errors.ts';
+import { thrownBy } from '../../../resp/codec/encode.ts';
+import { type Addresses, awaitContact, type Contact } from './first-contact.ts';
+import { HoldfastPeers } from './holdfast-peers.ts';
+import { commonFormat, formatOf } from './redis-version.ts';
+import { argvOfKey, isConflict, type RestoreKey, type Verdict, worstOf } from './restore-key.ts';
 
 /** Errors of a server that has lost its role, is closing, or cannot reach the others. Another one may accept the keys. */
 const CUT_OFF: ReadonlySet<string> = new Set(['CLUSTERDOWN', 'READONLY', 'NO_QUORUM', 'CLOSED', 'FAULTED']);

@@ -1,5 +1,5 @@
 /** Finds the RDB version that a server can read. */
-import { HoldfastError } from '../../../base/errors.js';
+import { HoldfastError } from '../../../base/errors.ts';
 
 /** The first Redis version that reads each RDB version, the newest first. */
 const READERS: readonly (readonly [server: number, format: number])[] = [

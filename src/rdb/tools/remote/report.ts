@@ -1,7 +1,7 @@
 /** The reports of restores and saves. */
-import { HoldfastError } from '../../../base/errors.js';
-import type { Consistency } from '../../consistency.js';
-import type { UnsupportedKeys } from '../../unsupported.js';
+import { HoldfastError } from '../../../base/errors.ts';
+import type { Consistency } from '../../consistency.ts';
+import type { UnsupportedKeys } from '../../unsupported.ts';
 
 /** A key that could not be restored. */
 export interface RefusedKey {

@@ -6,30 +6,30 @@
 import { access, constants } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-import { backoffMs, type PauseRange } from '../../../base/backoff.js';
-import { logBug, rethrowBug } from '../../../base/bugs.js';
-import { HoldfastError } from '../../../base/errors.js';
-import { messageOf } from '../../../base/kinds.js';
+import { backoffMs, type PauseRange } from '../../../base/backoff.ts';
+import { logBug, rethrowBug } from '../../../base/bugs.ts';
+import { HoldfastError } from '../../../base/errors.ts';
+import { messageOf } from '../../../base/kinds.ts';
 import {
   clearInterval,
   nextTurn as immediate,
   performance,
   setInterval,
   sleep,
-} from '../../../base/timers.js';
-import { Waiters, within } from '../../../base/wait.js';
-import type { Checked } from '../../check.js';
-import { consistencyOfFile } from '../../consistency.js';
-import { checkRdb, type KeyFilter, requests, type Watched } from '../../index.js';
-import { readableTwice } from '../../twice.js';
-import type { Addresses } from './first-contact.js';
-import type { RestoreRdbOptions } from './index.js';
-import { checkRestoreOptions } from './options.js';
-import { keysOf } from './records.js';
-import { RedisTarget } from './redis-target.js';
-import { RestoreError, type RestoreReport } from './report.js';
-import { type RestoreKey, restoreKeyBytes, type Verdict } from './restore-key.js';
-import { Tally } from './tally.js';
+} from '../../../base/timers.ts';
+import { Waiters, within } from '../../../base/wait.ts';
+import type { Checked } from '../../check.ts';
+import { consistencyOfFile } from '../../consistency.ts';
+import { checkRdb, type KeyFilter, requests, type Watched } from '../../index.ts';
+import { readableTwice } from '../../twice.ts';
+import type { Addresses } from './first-contact.ts';
+import type { RestoreRdbOptions } from './index.ts';
+import { checkRestoreOptions } from './options.ts';
+import { keysOf } from './records.ts';
+import { RedisTarget } from './redis-target.ts';
+import { RestoreError, type RestoreReport } from './report.ts';
+import { type RestoreKey, restoreKeyBytes, type Verdict } from './restore-key.ts';
+import { Tally } from './tally.ts';
 
 /** What to do with a key that exists. */
 export type Conflict = 'skip' | 'replace' | 'fail';

@@ -1,7 +1,7 @@
-import { performance } from '../../../base/timers.js';
-import type { Consistency } from '../../consistency.js';
-import type { RequestStats } from '../../index.js';
-import type { RefusedKey, RestoreReport } from './report.js';
+import { performance } from '../../../base/timers.ts';
+import type { Consistency } from '../../consistency.ts';
+import type { RequestStats } from '../../index.ts';
+import type { RefusedKey, RestoreReport } from './report.ts';
 
 /** Number of refused keys in the report. */
 const NAMED_MAX = 100;

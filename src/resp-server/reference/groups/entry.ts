@@ -1,5 +1,5 @@
 /** The format of the files in `groups/`, which describe each command for `COMMAND`, `HELP` and ACLs. */
-import type { Category, CommandFlag, CommandTip, KeyFlag } from '../../../native/addon-commands.js';
+import type { Category, CommandFlag, CommandTip, KeyFlag } from '../../../native/addon-commands.ts';
 
 /** A version of Redis. */
 export type Version = `${number}.${number}.${number}`;

@@ -1,4 +1,4 @@
-import type { Entries } from './entry.js';
+import type { Entries } from './entry.ts';
 
 /** The commands on keys of any type. */
 export const GENERIC: Entries = {

@@ -1,4 +1,4 @@
-import type { Entries } from './entry.js';
+import type { Entries } from './entry.ts';
 
 /** The commands on HyperLogLogs. */
 export const HYPERLOGLOG: Entries = {

@@ -1,4 +1,4 @@
-import type { Entries } from './entry.js';
+import type { Entries } from './entry.ts';
 
 /** RESP server commands for light clients, which `COMMAND` does not list. See `docs/design.md`. */
 export const INTERNAL: Entries = {

@@ -1,4 +1,4 @@
-import type { Entries } from './entry.js';
+import type { Entries } from './entry.ts';
 
 /** The commands that run and manage Lua code. */
 export const SCRIPTING: Entries = {

@@ -1,4 +1,4 @@
-import type { Entries } from './entry.js';
+import type { Entries } from './entry.ts';
 
 /** The commands for clients of Redis Sentinel. */
 export const SENTINEL: Entries = {

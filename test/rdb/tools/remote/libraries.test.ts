@@ -6,10 +6,10 @@ import { restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { HoldfastError } from '../../../../dist/base/errors.js';
 import { afterAllShards } from '../../../../dist/cluster/app/executor.js';
-import { repliesOf } from '../../../resp-server/raw-client.js';
-import { TestCluster } from '../../../support/cluster.js';
-import { redisVersion, startRedis } from '../../../support/redis.js';
-import { Temporary } from '../../temporary.js';
+import { repliesOf } from '../../../resp-server/raw-client.ts';
+import { TestCluster } from '../../../support/cluster.ts';
+import { redisVersion, startRedis } from '../../../support/redis.ts';
+import { Temporary } from '../../temporary.ts';
 
 const library = (result: number) =>
   `#!lua name=numbers\nredis.register_function('number', function() return ${result} end)`;

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { Temporary } from '../../temporary.js';
-import { writeSample } from './files.js';
+import { Temporary } from '../../temporary.ts';
+import { writeSample } from './files.ts';
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
 const { dependencies, peerDependenciesMeta } = JSON.parse(readFileSync(`${ROOT}package.json`, 'utf8')) as {

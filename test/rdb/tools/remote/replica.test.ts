@@ -6,8 +6,8 @@ import { createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { smallFile } from '../../build.js';
-import { Temporary } from '../../temporary.js';
+import { smallFile } from '../../build.ts';
+import { Temporary } from '../../temporary.ts';
 
 const MARK = 'abcdefghijklmnopqrstuvwxyz0123456789ABCD';
 const dump = smallFile();

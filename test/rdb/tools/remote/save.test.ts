@@ -16,11 +16,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Keyspace, open, type Store } from 'holdfast';
 import { restoreRdb, type SaveProgress, saveRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
-import { freeAddress, TestCluster } from '../../../support/cluster.js';
-import { Temporary } from '../../temporary.js';
-import { cutter } from './cutter.js';
-import { type Sample, writeSample } from './files.js';
-import { expectKeysOf } from './shifted.js';
+import { freeAddress, TestCluster } from '../../../support/cluster.ts';
+import { Temporary } from '../../temporary.ts';
+import { cutter } from './cutter.ts';
+import { type Sample, writeSample } from './files.ts';
+import { expectKeysOf } from './shifted.ts';
 
 const WITHIN_MS = 60_000;
 const password = 'of three peers';

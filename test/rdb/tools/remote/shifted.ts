@@ -4,7 +4,7 @@
  */
 import type { Keyspace } from 'holdfast';
 import { expect } from 'vitest';
-import type { Sample } from './files.js';
+import type { Sample } from './files.ts';
 
 const SHIFT_MS_MAX = 60_000;
 

@@ -3,13 +3,13 @@ import { existsSync } from 'node:fs';
 import { Keyspace, open } from 'holdfast';
 import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run, start } from '../../../cli/run-cli.js';
-import { has } from '../../../support/capabilities.js';
-import { Authority, LOCAL_NAMES } from '../../../support/certificates.js';
-import { freePort } from '../../../support/ports.js';
-import { type Redis, redisVersion, startRedis } from '../../../support/redis.js';
-import { Temporary } from '../../temporary.js';
-import { type Sample, writeSample } from './files.js';
+import { run, start } from '../../../cli/run-cli.ts';
+import { has } from '../../../support/capabilities.ts';
+import { Authority, LOCAL_NAMES } from '../../../support/certificates.ts';
+import { freePort } from '../../../support/ports.ts';
+import { type Redis, redisVersion, startRedis } from '../../../support/redis.ts';
+import { Temporary } from '../../temporary.ts';
+import { type Sample, writeSample } from './files.ts';
 
 const WITHIN_MS = 60_000;
 

@@ -8,17 +8,17 @@ import { encodeFrame, FrameKind } from '../../../../dist/net/codec/frame.js';
 import { decodeHints, encodeHints, HINT_TYPES } from '../../../../dist/net/codec/hint-codec.js';
 import * as messages from '../../../../dist/net/codec/message-codec.js';
 import * as snapshots from '../../../../dist/net/codec/snapshot-codec.js';
-import { heartbeat, heartbeatReply, message } from '../../../net/messages.js';
-import { decodeChecked } from '../../../raft/stepped-log.js';
-import { encodeFullMessage, type FullMessage } from '../../../support/log-messages.js';
+import { heartbeat, heartbeatReply, message } from '../../../net/messages.ts';
+import { decodeChecked } from '../../../raft/stepped-log.ts';
+import { encodeFullMessage, type FullMessage } from '../../../support/log-messages.ts';
 import {
   decodeBatch,
   decodeProposal,
   encodeBatch,
   encodeOutcome,
   encodeProposal,
-} from '../../../support/payloads.js';
-import { frameOf, tableOf } from './names.js';
+} from '../../../support/payloads.ts';
+import { frameOf, tableOf } from './names.ts';
 
 type Kind = keyof typeof FrameKind;
 

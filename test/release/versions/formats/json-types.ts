@@ -1,7 +1,7 @@
 /** Describes JSON formats by their TypeScript types, so that no optional field or variant is left out. */
 import { join } from 'node:path';
 import { API, type Checker, SymbolFlags, type Type, TypeFlags } from 'typescript/unstable/sync';
-import { ROOT } from '../../../support/markdown.js';
+import { ROOT } from '../../../support/markdown.ts';
 
 /** A file in `src/`, and the name of a type in it, or of a `Shape` in capitals. */
 export type Source = readonly [file: string, name: string];

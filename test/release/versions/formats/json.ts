@@ -1,6 +1,6 @@
 /** The JSON that is stored or sent. */
 import type { Shape } from '../../../../dist/base/json-shape.js';
-import { isShape, type JsonType, type Source, samplesOf } from './json-types.js';
+import { isShape, type JsonType, type Source, samplesOf } from './json-types.ts';
 
 /** Where each format is declared. The keys appear in recordings, so they never change. A frame's key is its kind. */
 export const JSON_FORMATS: Readonly<Record<string, Source>> = {

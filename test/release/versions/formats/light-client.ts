@@ -1,9 +1,9 @@
 /** The requests that light clients and the command line send, and the replies of a real RESP server. */
 import { connect } from 'node:net';
 import { open } from 'holdfast';
-import { freePort } from '../../../support/ports.js';
-import { until } from '../../../support/until.js';
-import type { Sample } from './sample.js';
+import { freePort } from '../../../support/ports.ts';
+import { until } from '../../../support/until.ts';
+import type { Sample } from './sample.ts';
 
 /** Inline commands, in order. `POSITION` stands for the last position that the change feed has returned. */
 const REQUESTS = {

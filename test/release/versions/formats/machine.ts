@@ -10,11 +10,11 @@ import { type NativeMemoryLimit, native } from '../../../../dist/native/addon.js
 import { wakeUpSocket } from '../../../../dist/native/wake-up-socket.js';
 import { readAuxFields } from '../../../../dist/rdb/aux-fields.js';
 import { consistencyOfFile, MISSING_SHARDS, PER_SHARD_FIELD } from '../../../../dist/rdb/consistency.js';
-import { temporaryDirectory } from '../../../support/cluster.js';
-import { encodeBatch, encodeControl, encodePayload } from '../../../support/payloads.js';
-import { WRITES } from '../writes.js';
-import { tableOf } from './names.js';
-import type { Sample } from './sample.js';
+import { temporaryDirectory } from '../../../support/cluster.ts';
+import { encodeBatch, encodeControl, encodePayload } from '../../../support/payloads.ts';
+import { WRITES } from '../writes.ts';
+import { tableOf } from './names.ts';
+import type { Sample } from './sample.ts';
 
 const TIME = { groupMs: 1e12, wallMs: 1e12, trustedMs: 1e12, addedMs: 0, outagePending: false };
 const KIND_OFFSET = 2;

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { ROOT } from '../../../support/markdown.js';
-import { breakingChanges } from './json-types.js';
+import { ROOT } from '../../../support/markdown.ts';
+import { breakingChanges } from './json-types.ts';
 import {
   changedReleases,
   freeze,
@@ -13,7 +13,7 @@ import {
   record,
   releasesIn,
   saveCurrent,
-} from './recording.js';
+} from './recording.ts';
 
 const program = new Command('npm run formats --')
   .description('Records the formats of this checkout in test/release/versions/golden/current.')

@@ -17,8 +17,8 @@ import { OPTIONS } from '../../../../dist/options/table.js';
 import { memberIdOf } from '../../../../dist/raft/configuration.js';
 import { failure } from '../../../../dist/resp/codec/encode.js';
 import * as goodbye from '../../../../dist/resp/codec/goodbye.js';
-import { helloOf } from '../../../net/hello.js';
-import { readTree } from '../../../repo/tidy/tree.js';
+import { helloOf } from '../../../net/hello.ts';
+import { readTree } from '../../../repo/tidy/tree.ts';
 
 /** The product's source files, without the Rust tests. */
 export const SOURCES = readTree()

@@ -2,8 +2,8 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { recoverCluster } from '../../../../dist/cluster/offline/recover.js';
-import { temporaryDirectory } from '../../../support/cluster.js';
-import type { Sample } from './sample.js';
+import { temporaryDirectory } from '../../../support/cluster.ts';
+import type { Sample } from './sample.ts';
 
 const OPTIONS = { name: 'a', shards: 2 };
 

@@ -1,9 +1,9 @@
 /** The part `samples` of a recording. */
-import { lightClient } from './light-client.js';
-import { auxFields, comparison, eventItems, hintRecords } from './machine.js';
-import { rescue } from './rescue.js';
-import type { Parts } from './sample.js';
-import { claim, processFiles } from './sharing.js';
+import { lightClient } from './light-client.ts';
+import { auxFields, comparison, eventItems, hintRecords } from './machine.ts';
+import { rescue } from './rescue.ts';
+import type { Parts } from './sample.ts';
+import { claim, processFiles } from './sharing.ts';
 
 const SAMPLES = { auxFields, claim, comparison, eventItems, hintRecords, lightClient, processFiles, rescue };
 type Kind = keyof typeof SAMPLES;

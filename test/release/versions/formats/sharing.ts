@@ -11,9 +11,9 @@ import { storedToken } from '../../../../dist/console/token.js';
 import { activePidOf, DirectoryLock } from '../../../../dist/disk/directory-lock.js';
 import { keptName } from '../../../../dist/disk/kept-name.js';
 import { native } from '../../../../dist/native/addon.js';
-import { temporaryDirectory } from '../../../support/cluster.js';
-import { until } from '../../../support/until.js';
-import type { Parts, Sample } from './sample.js';
+import { temporaryDirectory } from '../../../support/cluster.ts';
+import { until } from '../../../support/until.ts';
+import type { Parts, Sample } from './sample.ts';
 
 const INCARNATION = 'a'.repeat(32);
 

@@ -2,9 +2,9 @@
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
-import { temporaryDirectory } from '../../../support/cluster.js';
-import { until } from '../../../support/until.js';
-import { WRITES } from '../writes.js';
+import { temporaryDirectory } from '../../../support/cluster.ts';
+import { until } from '../../../support/until.ts';
+import { WRITES } from '../writes.ts';
 
 const CENTURY_MS = 100 * 365 * 86_400_000;
 const LIBRARY = "#!lua name=library\nredis.register_function('answer', function() return 42 end)";

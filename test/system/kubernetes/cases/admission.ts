@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../../../support/markdown.js';
-import { Watch } from '../api.js';
-import { createNamespace } from '../control-plane.js';
-import { waitUntil } from '../wait.js';
+import { ROOT } from '../../../support/markdown.ts';
+import { Watch } from '../api.ts';
+import { createNamespace } from '../control-plane.ts';
+import { waitUntil } from '../wait.ts';
 
 const MANIFESTS = [
   ...readdirSync(join(ROOT, 'deploy/kubernetes'))

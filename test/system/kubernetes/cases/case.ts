@@ -1,5 +1,5 @@
-import type { Installation } from '../installation.js';
-import type { Load } from '../load.js';
+import type { Installation } from '../installation.ts';
+import type { Load } from '../load.ts';
 
 /**
  * Something that happens to an installation under load. Afterwards three pods must become ready, no acknowledged write may

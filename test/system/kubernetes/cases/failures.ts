@@ -1,11 +1,11 @@
 /** Failures of nodes and of DNS, each with the steps of its runbook entry. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Installation, NODES, REPLICAS } from '../installation.js';
-import type { Pod } from '../objects.js';
-import { waitUntil } from '../wait.js';
-import type { Case } from './case.js';
-import { watchForNewPods } from './maintenance.js';
+import { type Installation, NODES, REPLICAS } from '../installation.ts';
+import type { Pod } from '../objects.ts';
+import { waitUntil } from '../wait.ts';
+import type { Case } from './case.ts';
+import { watchForNewPods } from './maintenance.ts';
 
 const DEAD_NODE_ADVICE = /make sure that this machine is off, then run `kubectl delete node/;
 /** Longer than `listLagMs`, so that a pod that wrongly turns ready after that time is caught. */

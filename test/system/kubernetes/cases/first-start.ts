@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { Installation } from '../installation.js';
+import type { Installation } from '../installation.ts';
 
 /** Applies the manifest, and waits for its pods. Meanwhile their logs must say that the wait is normal. */
 export async function firstStart(installation: Installation): Promise<undefined> {

@@ -1,12 +1,12 @@
 /** What an operator does to a healthy installation. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DNS_CACHE_SECONDS } from '../dns.js';
-import { type Installation, NODES, REPLICAS } from '../installation.js';
-import { readSecret } from '../kubelet/volumes.js';
-import type { Pod } from '../objects.js';
-import { waitUntil } from '../wait.js';
-import type { Case } from './case.js';
+import { DNS_CACHE_SECONDS } from '../dns.ts';
+import { type Installation, NODES, REPLICAS } from '../installation.ts';
+import { readSecret } from '../kubelet/volumes.ts';
+import type { Pod } from '../objects.ts';
+import { waitUntil } from '../wait.ts';
+import type { Case } from './case.ts';
 
 /** Longer than the hook `preStop` of the Deployment, so its old pods get SIGTERM before any new pod runs. */
 const IMAGE_PULL_MS = 10_000;

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { blocksOf, ROOT } from '../../../support/markdown.js';
-import type { Case } from './case.js';
-import { ipOf, powerOff, replaceNodes } from './failures.js';
+import { blocksOf, ROOT } from '../../../support/markdown.ts';
+import type { Case } from './case.ts';
+import { ipOf, powerOff, replaceNodes } from './failures.ts';
 
 /** Two members are lost for good. The commands of the guide run the job in recover.yaml, and delete the other volumes. */
 export const recover: Case = {

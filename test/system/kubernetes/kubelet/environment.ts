@@ -1,7 +1,7 @@
 /** The environment variables of a container. */
-import type { Pod, Variable } from '../objects.js';
-import type { Image } from './images.js';
-import { readSecret } from './volumes.js';
+import type { Pod, Variable } from '../objects.ts';
+import type { Image } from './images.ts';
+import { readSecret } from './volumes.ts';
 
 /** The directory in a container that has `node`, `holdfast` and `tini`. */
 export const TOOLS = '/tools';

@@ -1,7 +1,7 @@
 /** Stand-ins for the container images. Nothing is built: the files come from the checkout, and the settings from the Dockerfiles. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../../../support/markdown.js';
+import { ROOT } from '../../../support/markdown.ts';
 
 /** Where a container sees the checkout. */
 export const CHECKOUT = '/checkout';

@@ -2,9 +2,9 @@
  * The stand-in for the kubelets of the nodes on which one namespace runs. The real kubelet needs a container runtime, and
  * both would rearrange the cgroups of this machine.
  */
-import { request, Watch } from '../api.js';
-import type { Pod } from '../objects.js';
-import { PodWorker } from './pod-worker.js';
+import { request, Watch } from '../api.ts';
+import type { Pod } from '../objects.ts';
+import { PodWorker } from './pod-worker.ts';
 
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 const HEARTBEAT_MS = 5_000;

@@ -2,13 +2,13 @@
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { exitCodeAfter } from '../../../../src/cli/common/interrupt.js';
-import type { Ended, Running } from '../../../support/program.js';
-import { ignoreIfGone, request } from '../api.js';
-import { LOG_DIR } from '../host.js';
-import type { Pod } from '../objects.js';
-import { probeResults } from './probes.js';
-import { Sandbox, signalContainer } from './sandbox.js';
+import { exitCodeAfter } from '../../../../src/cli/common/interrupt.ts';
+import type { Ended, Running } from '../../../support/program.ts';
+import { ignoreIfGone, request } from '../api.ts';
+import { LOG_DIR } from '../host.ts';
+import type { Pod } from '../objects.ts';
+import { probeResults } from './probes.ts';
+import { Sandbox, signalContainer } from './sandbox.ts';
 
 /** A kubelet reports the address of a pod only after it has noticed that the container runs. */
 const FIRST_STATUS_MS = 1_000;

@@ -1,6 +1,6 @@
 /** Liveness and readiness probes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Container, Probe } from '../objects.js';
+import type { Container, Probe } from '../objects.ts';
 
 /** Probes a container until `signal` is aborted. Yields true after a success, and false when the failures reach the threshold. */
 export async function* probeResults(

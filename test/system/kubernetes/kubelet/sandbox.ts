@@ -1,13 +1,13 @@
 /** What a container runtime gives a pod: its own network, host name and PIDs, and a read-only root. It creates no cgroup. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../../../support/markdown.js';
-import { type Running, startProgram } from '../../../support/program.js';
-import { allocateIp, BRIDGE, sh, WORK_DIR } from '../host.js';
-import type { Pod } from '../objects.js';
-import { environmentOf, TOOLS } from './environment.js';
-import { CHECKOUT, type Image, imageOf } from './images.js';
-import { prepareVolume, USER_ID } from './volumes.js';
+import { ROOT } from '../../../support/markdown.ts';
+import { type Running, startProgram } from '../../../support/program.ts';
+import { allocateIp, BRIDGE, sh, WORK_DIR } from '../host.ts';
+import type { Pod } from '../objects.ts';
+import { environmentOf, TOOLS } from './environment.ts';
+import { CHECKOUT, type Image, imageOf } from './images.ts';
+import { prepareVolume, USER_ID } from './volumes.ts';
 
 const AS_USER = ['setpriv', `--reuid=${USER_ID}`, `--regid=${USER_ID}`, '--clear-groups', '--no-new-privs'];
 

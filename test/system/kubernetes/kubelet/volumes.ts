@@ -1,9 +1,9 @@
 /** Volumes as directories. A persistent volume behaves like network storage, which can be attached to any node. */
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { request, Watch } from '../api.js';
-import { WORK_DIR } from '../host.js';
-import type { Pod, VolumeClaim } from '../objects.js';
+import { request, Watch } from '../api.ts';
+import { WORK_DIR } from '../host.ts';
+import type { Pod, VolumeClaim } from '../objects.ts';
 
 /** The `USER` of the images, and the `fsGroup` of the manifests. */
 export const USER_ID = 1000;
