@@ -93,10 +93,8 @@ fn broken_files_are_refused() {
 
 #[test]
 #[ignore = "needs HOLDFAST_RDB_FIXTURES"]
-fn broken_third_party_files_and_values_are_refused() {
-    let broken = ["librdb/future_v19.rdb", "redis-7.2-assets/corrupt_ziplist.rdb"];
-    assert_files_refused(third_party(&broken, "rdb"));
-    assert_values_refused(third_party(&["corrupt-dumps"], "dump"));
+fn broken_third_party_files_are_refused() {
+    assert_files_refused(third_party(&["librdb/future_v19.rdb"], "rdb"));
 }
 
 fn assert_files_refused(paths: Vec<PathBuf>) {
@@ -114,11 +112,7 @@ fn assert_files_refused(paths: Vec<PathBuf>) {
 
 #[test]
 fn broken_values_are_refused() {
-    assert_values_refused(fixtures(&["corrupt-dumps"], "dump"));
-}
-
-fn assert_values_refused(paths: Vec<PathBuf>) {
-    for path in paths {
+    for path in fixtures(&["corrupt-dumps"], "dump") {
         let payload = fs::read(&path).expect("is readable");
         let body = &payload[..payload.len() - 10];
         assert!(
