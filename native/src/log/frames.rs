@@ -295,10 +295,10 @@ impl<'a> Fields<'a> {
     }
 
     fn reply(&mut self) -> Result<Message<'a>, Malformed> {
-        let is_accepted = self.flag()?;
+        let (is_accepted, index, hint) = (self.flag()?, self.count()?, self.entry_id()?);
         Ok(Message::Reply(AppendReply {
-            index: self.count()?,
-            hint: Some(self.entry_id()?).filter(|_| !is_accepted),
+            index,
+            hint: (!is_accepted).then_some(hint),
             sent_at: self.time()?,
         }))
     }

@@ -130,7 +130,7 @@ impl Clone for Text {
         let more = |count: u8| count.checked_add(1);
         match self
             .count()
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, more)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, more)
         {
             Ok(_) => Text(self.0),
             Err(_too_many) => Text::from(self.bytes()),

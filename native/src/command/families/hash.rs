@@ -55,9 +55,10 @@ fn set_fields(db: &mut Db<'_>, argv: Args<'_>, name: &str) -> Result<usize, Stat
     }
     let added = db.upsert(argv[1], |hash: &mut HashValue| {
         hash.prepare(fields.len() / 2);
-        fields
-            .chunks_exact(2)
-            .filter(|pair| hash.set(pair[0], pair[1]))
+        let (pairs, _) = fields.as_chunks();
+        pairs
+            .iter()
+            .filter(|[field, value]| hash.set(field, value))
             .count()
     })?;
     db.notify(Class::Hash, "hset", argv[1]);

@@ -102,11 +102,8 @@ fn xadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 /// For a missing stream, `resolve` never fails, so an error does not leave an empty stream.
 fn op_add(db: &mut Db<'_>, key: &[u8], options: &Options<'_>) -> CommandResult {
     let wall_ms = db.wall_offset().to_wall(db.clock_ms());
-    let pairs: Vec<_> = options
-        .fields
-        .chunks_exact(2)
-        .map(|pair| (pair[0], pair[1]))
-        .collect();
+    let (pairs, _) = options.fields.as_chunks();
+    let pairs: Vec<_> = pairs.iter().map(|&[field, value]| (field, value)).collect();
     let added = db.upsert(key, |stream: &mut StreamValue| {
         let id = options.id.resolve(stream.log(), wall_ms)?;
         stream.log_mut().append(id, &pairs);

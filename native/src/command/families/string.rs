@@ -311,8 +311,8 @@ fn msetnx(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 }
 
 fn put_pairs(db: &mut Db<'_>, argv: Args<'_>) {
-    for pair in argv[1..].chunks_exact(2) {
-        assign(db, pair[0], pair[1], Expiry::Never);
+    for [key, value] in argv[1..].as_chunks().0 {
+        assign(db, key, value, Expiry::Never);
     }
 }
 
@@ -327,8 +327,8 @@ fn msetex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
             return Ok(Reply::Int(0));
         }
     }
-    for pair in pairs.chunks_exact(2) {
-        assign(db, pair[0], pair[1], expiry);
+    for [key, value] in pairs.as_chunks().0 {
+        assign(db, key, value, expiry);
     }
     Ok(Reply::Int(1))
 }

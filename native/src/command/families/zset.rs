@@ -174,8 +174,8 @@ fn parse_add<'w, 'a>(args: &'w [&'a [u8]]) -> Result<(AddOptions, &'w [&'a [u8]]
 type Pairs<'a> = SmallVec<[(f64, &'a [u8]); 2]>;
 
 fn parse_pairs<'a>(args: &[&'a [u8]]) -> Result<Pairs<'a>, Status> {
-    let pair = |pair: &[&'a [u8]]| Ok((args::float(pair[0])?, pair[1]));
-    args.chunks_exact(2).map(pair).collect()
+    let pair = |&[score, member]: &[&'a [u8]; 2]| Ok((args::float(score)?, member));
+    args.as_chunks().0.iter().map(pair).collect()
 }
 
 fn zadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -212,8 +212,8 @@ impl<'a> Observed<'a> {
             Some(_) => {}
         }
         let mut facts = BTreeMap::<_, BTreeMap<_, _>>::new();
-        for fact in parts.0.chunks_exact_mut(3) {
-            let [kind, name, value] = [0, 1, 2].map(|at| std::mem::take(&mut fact[at]));
+        for fact in parts.0.as_chunks_mut().0 {
+            let [kind, name, value] = fact.each_mut().map(std::mem::take);
             let kind = kind.first().copied().unwrap_or_default();
             facts.entry(kind).or_default().insert(name, value);
         }

@@ -396,7 +396,7 @@ impl Keyspace {
         options: &[u8],
         socket: &Arc<WakeupSocket>,
     ) -> Result<WaiterId, TooManyWaiters> {
-        let admitted = WAITERS.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| {
+        let admitted = WAITERS.try_update(Ordering::Relaxed, Ordering::Relaxed, |n| {
             (n < WAITERS_MAX).then_some(n + 1)
         });
         admitted.map_err(|_| TooManyWaiters)?;

@@ -122,7 +122,8 @@ impl StreamBuilder {
         if id <= log.last_id() {
             return Err(format!("stream entry {id} does not come after the one before"));
         }
-        let pairs = texts.chunks_exact(2).map(|pair| (&pair[0][..], &pair[1][..]));
+        let (pairs, _) = texts.as_chunks();
+        let pairs = pairs.iter().map(|[field, value]| (&field[..], &value[..]));
         log.append(id, &pairs.collect::<Vec<_>>());
         Ok(())
     }

@@ -29,8 +29,8 @@ pub fn of_key(db: u64, key: &[u8]) -> u128 {
 fn of_parts<const N: usize>(kind: u8, parts: [u128; N]) -> u128 {
     let mut bytes = [0; 1 + 16 * 5];
     bytes[0] = kind;
-    for (bytes, part) in bytes[1..].chunks_exact_mut(16).zip(parts) {
-        bytes.copy_from_slice(&part.to_le_bytes());
+    for (bytes, part) in bytes[1..].as_chunks_mut().0.iter_mut().zip(parts) {
+        *bytes = part.to_le_bytes();
     }
     of(&bytes[..1 + 16 * N])
 }

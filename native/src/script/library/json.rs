@@ -408,7 +408,8 @@ impl Decoder<'_> {
 
     /// Decodes `\uXXXX`, or two of them for a surrogate pair.
     fn unicode(&mut self) -> Option<()> {
-        let units = self.text[self.at..].chunks_exact(6).map_while(|escape| {
+        let (escapes, _) = self.text[self.at..].as_chunks::<6>();
+        let units = escapes.iter().map_while(|escape| {
             let mut digits = escape.strip_prefix(b"\\u")?.iter();
             digits.try_fold(0u16, |unit, &digit| {
                 Some(unit << 4 | char::from(digit).to_digit(16)? as u16)

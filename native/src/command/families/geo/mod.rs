@@ -94,9 +94,10 @@ fn geoadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     if triples.is_empty() || !triples.len().is_multiple_of(3) || (has("NX") && has("XX")) {
         return Err(Status::Syntax);
     }
-    let scored = |triple: &[&'_ [u8]]| Ok(geohash::encode(position(triple[0], triple[1])?) as f64);
-    let scores: Vec<f64> = triples.chunks_exact(3).map(scored).collect::<Result<_, _>>()?;
-    let members = triples.chunks_exact(3).map(|triple| triple[2]);
+    let (triples, _) = triples.as_chunks();
+    let scored = |&[lon, lat, _]: &[&[u8]; 3]| Ok(geohash::encode(position(lon, lat)?) as f64);
+    let scores: Vec<f64> = triples.iter().map(scored).collect::<Result<_, _>>()?;
+    let members = triples.iter().map(|&[_, _, member]| member);
     let (only_new, only_old) = (has("NX"), has("XX"));
     let (added, changed) = db.upsert(argv[1], |zset: &mut ZSetValue| {
         let (mut added, mut changed) = (0, 0);

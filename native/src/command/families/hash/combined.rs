@@ -219,8 +219,8 @@ pub(super) fn hsetex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     }
     db.upsert(key, |hash: &mut HashValue| {
         hash.prepare(pairs.len() / 2);
-        for pair in pairs.chunks_exact(2) {
-            set_field(hash, pair[0], pair[1], lifetime);
+        for [field, value] in pairs.as_chunks().0 {
+            set_field(hash, field, value, lifetime);
         }
     })?;
     db.notify(Class::Hash, "hset", key);
