@@ -1,10 +1,8 @@
 /** Checks what only a browser can tell about the finished site: the layout of the users' pages, and the search. */
 import { chromium } from 'playwright-core';
-import { tsImport } from 'tsx/esm/api';
 import { REPOSITORY } from '../release/project.mjs';
+import { chromiumPath } from '../test/support/chromium.ts';
 import { PROSE_WORDS } from './.vitepress/tables.mjs';
-
-const { chromiumPath } = await tsImport('../test/support/chromium.ts', import.meta.url);
 
 const LAPTOP = { width: 1360, height: 768 };
 const PHONE = { width: 390, height: 780 };

@@ -7,6 +7,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { parseArgs } from 'node:util';
+import { readResult, writeReport } from '../bench/report/files.ts';
 import { install } from '../tools/install.mjs';
 import { checkLinks } from './links.mjs';
 import { copyPages } from './pages.mjs';
@@ -33,8 +34,6 @@ const { writeCommands } = await import('./api/commands.mjs');
 const { writeEntries } = await import('./api/entries.mjs');
 const { build } = await import('vitepress');
 const { preview } = await import('vite');
-const { tsImport } = await import('tsx/esm/api');
-const { readResult, writeReport } = await tsImport('../bench/report/files.ts', import.meta.url);
 
 console.log('Generating the API reference');
 rmSync(TARGET, { recursive: true, force: true });

@@ -128,7 +128,7 @@ const { output } = await build({
   // applications don't have to install them, as are rolldown's helpers, such as the one for `using`.
   external: [/^node:/, ...Object.keys({ ...dependencies, ...peerDependencies })],
   plugins: [ownUrls],
-  transform: { target: 'node20.19' },
+  transform: { target: 'node26' },
   // Keep the code as written, so that stack traces and profiles are easy to match to the sources.
   treeshake: false,
   optimization: { inlineConst: false },

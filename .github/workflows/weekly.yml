@@ -18,7 +18,7 @@ jobs:
         with:
           cache-key: node
       - run: .ci/install ~/.cache/holdfast-ci && echo ~/.cache/holdfast-ci/bin >>"$GITHUB_PATH"
-      - run: npm ci && node test/libraries/install.mjs && npx tsx test/support/required-tools.ts
+      - run: npm ci && node test/libraries/install.mjs && node test/support/required-tools.ts
       - run: npm run test:long
   sim:
     runs-on: ubuntu-latest

@@ -4,7 +4,7 @@ import { constants } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { compareBuilds, entryOf } from '../builds/compare.ts';
-import { loadDrawing, readResult, writeReport, writeResult } from '../report/files.ts';
+import { readResult, writeReport, writeResult } from '../report/files.ts';
 import { answerText, closingText, comparisonText, listText, runText } from '../report/text.ts';
 import { describeCheckout, observeMachine } from './machine.ts';
 import { Progress } from './progress.ts';
@@ -154,8 +154,6 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
   const otherBuild = flags.builds && entryOf(flags.builds).href;
   // Fail now, rather than after the first question, if the directory can't be created.
   mkdirSync(flags.report, { recursive: true });
-  // Ctrl-C also kills tsx's esbuild process, after which no uncached TypeScript module can be imported.
-  await loadDrawing();
   const signal = interruption();
   const { only } = flags;
   const result = await measure({ catalogue, questions: selected, size, otherBuild, only, signal, save });

@@ -1,6 +1,6 @@
 /**
- * Compiles a measured process's script to JavaScript. With the TypeScript loader, each process would have an
- * extra thread, use more memory and start more slowly than a deployed application.
+ * Compiles a measured process's script to JavaScript. To strip types, each process would load a WebAssembly parser,
+ * and so use more memory and start more slowly than a deployed application.
  */
 import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ async function compile(script: URL, scratch: string, entry: string): Promise<URL
     splitting: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     plugins: [installedPackages(entry)],
   });
   return pathToFileURL(join(outdir, 'main.mjs'));

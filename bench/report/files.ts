@@ -12,7 +12,7 @@ export function writeResult(directory: string, result: Result): void {
 }
 
 /** Loads the plotting library on demand, because its hundreds of modules would delay `--help` and `--list`. */
-export async function loadDrawing() {
+async function loadDrawing() {
   return {
     ...(await import('./document.ts')),
     ...(await import('./figures.ts')),

@@ -1,5 +1,4 @@
 /** SQLite inside a single application process, through `node:sqlite`. */
-import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import type { Persistence } from '../harness/result.ts';
 import type { Contender } from './contender.ts';
@@ -27,8 +26,7 @@ export function sqlite(persistence: Exclude<Persistence, 'memory'>): Contender {
       acknowledged,
       persistence,
     }),
-    unavailable: () =>
-      isBuiltin('node:sqlite') ? undefined : 'use Node.js 22.13 or later, which has node:sqlite',
+    unavailable: () => undefined,
     async start(site) {
       const path = join(site.newDirectory(), 'data.sqlite');
       return {

@@ -3,11 +3,10 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { HoldfastError } from 'holdfast';
-import { BUILT } from './built.ts';
 import type { FromPeer, PeerCall, PeerCalls, PeerEvent } from './messages.ts';
 import { canSendSignals } from './signals.ts';
 
-const ENTRY = fileURLToPath(new URL('peer-main.js', BUILT));
+const ENTRY = fileURLToPath(new URL('peer-main.ts', import.meta.url));
 /** Number of characters of stderr to keep for error messages. */
 const STDERR_CHARS_MAX = 4_096;
 

@@ -29,7 +29,7 @@ export type LinkMessage =
   | { readonly id: number; readonly result: unknown }
   | { readonly id: number; readonly error: SentError };
 
-type Post = (message: LinkMessage, transfer?: readonly Transferable[]) => void;
+type Post = (message: LinkMessage, transfer?: Transferable[]) => void;
 type Result<F extends (...args: never[]) => unknown> = Promise<Awaited<ReturnType<F>>>;
 
 /** One end of the link. `Own` and `Other` are the functions of this thread and of the other one. */
@@ -54,7 +54,7 @@ export class ThreadLink<Own extends Functions<Own>, Other extends Functions<Othe
     functions: Own,
   ): ThreadLink<Own, Other> {
     const link = new ThreadLink<Own, Other>(
-      (message, transfer) => port.postMessage(message, transfer),
+      (message, transfer = []) => port.postMessage(message, transfer),
       functions,
     );
     port.on('message', (message: LinkMessage) => link.receive(message));
@@ -68,7 +68,7 @@ export class ThreadLink<Own extends Functions<Own>, Other extends Functions<Othe
 
   /** Like {@link call}, and transfers `ports`, which are part of the arguments. */
   callWith<Name extends keyof Other & string>(
-    ports: readonly Transferable[],
+    ports: Transferable[],
     name: Name,
     ...args: Parameters<Other[Name]>
   ): Result<Other[Name]> {

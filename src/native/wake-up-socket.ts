@@ -4,7 +4,7 @@
  * socket keeps the process alive only while there are waiters.
  */
 
-import { Socket, type SocketConstructorOpts } from 'node:net';
+import { Socket } from 'node:net';
 import { detached } from '../base/async-context.ts';
 import { HoldfastError, toHoldfastError } from '../base/errors.ts';
 import { setImmediate } from '../base/timers.ts';
@@ -30,8 +30,11 @@ const IGNORED = Buffer.allocUnsafeSlow(64);
 
 /** Reads the end of a native waker (`native/src/platform/`). The socket does not keep the process alive. */
 function readWakeUps(fd: number, onWake: () => void, onClose: () => void): Socket {
-  const onread = { buffer: IGNORED, callback: () => void onWake() };
-  const socket = new Socket({ fd, readable: true, writable: false, onread } as SocketConstructorOpts);
+  const callback = (): boolean => {
+    onWake();
+    return true;
+  };
+  const socket = new Socket({ fd, readable: true, writable: false, onread: { buffer: IGNORED, callback } });
   // A runtime without `onread` emits the bytes instead.
   return socket
     .unref()

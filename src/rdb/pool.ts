@@ -132,6 +132,7 @@ async function run(module: string, job: Job): Promise<void> {
   pool ??= create(Pool);
   const runner = pool;
   try {
+    // @ts-expect-error Piscina infers this type from the last overload of `postMessage`, but passes a list.
     await runner.run(job, { transferList: [job.port], filename: module });
   } catch (error) {
     // Catch-all: Piscina's errors have no code. A job reports its own bug as an outcome.

@@ -10,7 +10,7 @@ export { type Ended, printed, type Running } from '../support/program.ts';
 
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 
-const DEMO = fileURLToPath(new URL('../../build/demo/main.js', import.meta.url));
+const DEMO = fileURLToPath(new URL('../../examples/demo/main.ts', import.meta.url));
 
 /** Starts `holdfast` with these arguments; variables of the environment that it reads are only those given. */
 export function start(args: readonly string[], env: Record<string, string> = {}, cwd?: string): Running {

@@ -18,7 +18,7 @@ export async function lockElsewhere(
   dir: string,
   prefix: readonly string[] = [],
 ): Promise<{ child: ChildProcess; said: string }> {
-  const node = [process.execPath, '--import', 'tsx', '--input-type=module', '-e', script, '--', dir];
+  const node = [process.execPath, '--input-type=module', '-e', script, '--', dir];
   const [command = '', ...args] = [...prefix, ...node];
   const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const [data] = await once(child.stdout, 'data');

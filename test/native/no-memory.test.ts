@@ -12,7 +12,7 @@ const program = fileURLToPath(new URL('../support/workers/no-memory.mjs', import
 test.skipIf(process.platform !== 'linux')(
   'without memory, a command is refused and a replica is faulted',
   async () => {
-    const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', program]);
+    const { stdout } = await promisify(execFile)(process.execPath, [program]);
     expect(JSON.parse(stdout)).toEqual({
       arguments: 'OOM',
       result: 'OOM',
@@ -26,7 +26,7 @@ test.skipIf(process.platform !== 'linux')(
 
 async function full(kind: string, env = process.env): Promise<unknown> {
   const filler = fileURLToPath(new URL('../support/workers/full-memory.mjs', import.meta.url));
-  const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', filler, kind], { env });
+  const { stdout } = await promisify(execFile)(process.execPath, [filler, kind], { env });
   return JSON.parse(stdout);
 }
 

@@ -14,7 +14,7 @@ afterEach(() => {
 });
 
 function run(id: number, peers: readonly LinkPeer[]): ChildProcess {
-  const args = ['--import', 'tsx', script, String(id), JSON.stringify(peers)];
+  const args = [script, String(id), JSON.stringify(peers)];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   children.push(child);
   return child;

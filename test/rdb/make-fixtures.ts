@@ -1,7 +1,7 @@
 /**
  * Rewrites the RDB files at the top of `testdata`, and their damaged copies, with the three reference servers. Run it by hand, after a build:
  *
- *     npx tsx test/rdb/make-fixtures.ts
+ *     node test/rdb/make-fixtures.ts
  *
  * `replies/` records what the server itself returned for each key, which `own-fixtures.test.ts` compares with a loaded
  * file. `expected/` has the canonical JSON that holdfast printed. The bytes differ between runs, because a server writes

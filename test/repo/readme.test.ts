@@ -116,7 +116,7 @@ describe('programs', () => {
 
 /** Tools without a check, or with arguments that are only checked if they are files of this project. */
 const OTHER_TOOLS = [
-  ...['bash', 'git', 'redis-cli', 'cargo', 'npx vitest', 'npx tsx', 'node', 'curl', 'openssl'],
+  ...['bash', 'git', 'redis-cli', 'cargo', 'npx vitest', 'node', 'curl', 'openssl'],
   ...['cd', 'chmod', 'cp', 'kill', 'mkdir', 'mv', 'rm', 'sleep', 'sudo', 'docker', 'kubectl', 'pm2', 'ssh'],
 ];
 const NPM_COMMANDS = ['ci', 'init', 'install', 'login', 'trust'];

@@ -21,9 +21,7 @@ export interface ScriptOptions {
 /** Starts a file of TypeScript or JavaScript with a channel for messages. The process shares stderr with its parent. */
 export function forkScript(script: URL, options: ScriptOptions = {}): ChildProcess {
   const { args = [], prefix = [], nodeOptions = [], env = {}, detached = false, stdout = 'ignore' } = options;
-  // A compiled script needs no loader, which would add a thread and its memory to the figures.
-  const loader = script.pathname.endsWith('.ts') ? ['--import', import.meta.resolve('tsx')] : [];
-  const [execPath = '', ...execArgv] = [...prefix, process.execPath, ...nodeOptions, ...loader];
+  const [execPath = '', ...execArgv] = [...prefix, process.execPath, ...nodeOptions];
   return fork(fileURLToPath(script), args, {
     execPath,
     execArgv,

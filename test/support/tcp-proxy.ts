@@ -91,7 +91,7 @@ export class TcpProxy {
     this.#targets.add(target);
     client.on('error', () => {});
     target.on('error', () => {});
-    for (const socket of [client, target]) socket.on('data', (chunk) => this.#tap?.(chunk));
+    for (const socket of [client, target]) socket.on('data', (chunk: Buffer) => this.#tap?.(chunk));
     target.on('data', (chunk) => client.write(chunk));
     target.on('close', () => {
       this.#targets.delete(target);
@@ -103,7 +103,7 @@ export class TcpProxy {
       else if (this.delayMs > 0) setTimeout(action, this.delayMs);
       else action();
     };
-    client.on('data', (chunk) => {
+    client.on('data', (chunk: Buffer) => {
       if (chunks === 0) this.#greetings.set(client, chunk);
       if (chunks === 0 && this.#blocked !== undefined) this.block(this.#blocked);
       const rewritten = this.rewrite(chunk, chunks);

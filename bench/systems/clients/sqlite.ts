@@ -1,21 +1,9 @@
 /** The client for SQLite: a table of keys and values in this process. */
+import { DatabaseSync } from 'node:sqlite';
 import type { Client, Entry, SqliteConnection } from './client.ts';
-
-/** The part of `DatabaseSync` that this client uses. The types of Node.js 20 do not declare `node:sqlite`. */
-interface Database {
-  exec(sql: string): void;
-  prepare(sql: string): {
-    run(...parameters: string[]): unknown;
-    all(...parameters: (string | number)[]): { value: string }[];
-  };
-  close(): void;
-}
 
 /** Opens the database, and creates its table. */
 export function openDatabase({ path, synchronous }: SqliteConnection): Client {
-  const { DatabaseSync } = process.getBuiltinModule('node:sqlite') as {
-    DatabaseSync: new (path: string) => Database;
-  };
   const database = new DatabaseSync(path);
   database.exec(`
     PRAGMA journal_mode = WAL;
@@ -27,7 +15,7 @@ export function openDatabase({ path, synchronous }: SqliteConnection): Client {
   const read = database.prepare('SELECT value FROM entries WHERE key = ?');
   const scan = database.prepare('SELECT value FROM entries WHERE key >= ? ORDER BY key LIMIT ?');
   const remove = database.prepare('DELETE FROM entries WHERE key = ?');
-  const get = async (key: string) => read.all(key)[0]?.value ?? null;
+  const get = async (key: string) => (read.all(key)[0]?.value ?? null) as string | null;
   const setMany = async (entries: readonly Entry[]) => {
     database.exec('BEGIN');
     for (const entry of entries) write.run(...entry);
@@ -42,7 +30,7 @@ export function openDatabase({ path, synchronous }: SqliteConnection): Client {
     delete: async (key) => remove.run(key),
     setMany,
     insertOrdered: setMany,
-    scan: async (from, count) => scan.all(from, count).map(({ value }) => value),
+    scan: async (from, count) => scan.all(from, count).map(({ value }) => value as string),
     count: async (key) => add.run(key, '1'),
     countOf: async (key) => Number(await get(key)),
     isSettled: async () => true,

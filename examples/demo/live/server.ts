@@ -6,11 +6,12 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { HoldfastError } from 'holdfast';
 import { consoleHandler } from 'holdfast/console';
-import { BUILT } from '../built.ts';
 import { messageOf } from '../failure.ts';
 import type { LiveDemo } from './demo.ts';
 import { type DemoAction, TOKEN_HEADER } from './protocol.ts';
 
+/** The output directory of `build.mjs`. */
+const BUILT_PAGE = new URL('../../../build/demo/', import.meta.url);
 /** Replacements for the console's bundles that add the "Demo" screen. */
 const PAGE_FILES = [
   ['main.js', 'text/javascript'],
@@ -43,7 +44,7 @@ export async function servePage(demo: Served, port: number): Promise<{ url: stri
   };
   const files = new Map<string, { type: string; content: Buffer }>();
   for (const [name, type] of PAGE_FILES)
-    files.set(`/${name}`, { type, content: await readFile(new URL(`page/${name}`, BUILT)) });
+    files.set(`/${name}`, { type, content: await readFile(new URL(name, BUILT_PAGE)) });
   // Browsers load page assets without the token. This is safe because the console returns data only for POST.
   const authorize = (request: IncomingMessage) => request.method === 'GET' || hasToken(request);
   const handler = consoleHandler(demo.health, { writable: true, authorize });

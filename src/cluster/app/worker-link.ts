@@ -73,7 +73,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
    * `NOT_READY`. The metrics and the console request the status during `open()`, and would never ask again if that call
    * stayed unanswered.
    */
-  post(message: ToShard | LinkMessage, transfer?: readonly Transferable[]): void {
+  post(message: ToShard | LinkMessage, transfer: Transferable[] = []): void {
     if (this.#port !== undefined) this.#port.postMessage(message, transfer);
     else if ('id' in message) throw new HoldfastError('NOT_READY', 'this peer has not finished starting');
   }

@@ -31,7 +31,7 @@ export interface CommandTrace {
   readonly argv: readonly Argument[];
 }
 
-const tracing = tracingChannel<unknown, CommandTrace>('holdfast:command');
+const tracing = tracingChannel<CommandTrace>('holdfast:command');
 
 /** Receives the name and the arguments of a call before it runs. It must not throw, and must not keep them. */
 type Observer = (argv: readonly Argument[]) => void;

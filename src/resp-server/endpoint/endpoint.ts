@@ -144,7 +144,7 @@ export class Endpoint {
       store: (name, args) => Reflect.apply(this.#store[name], this.#store, args),
       task: (name, args) => this.#server.runTask(name, args),
     });
-    worker.on('error', (cause) => {
+    worker.on('error', (cause: Error) => {
       const text = `the RESP server's worker failed: ${cause.message}`;
       const error = new HoldfastError('FAULTED', text, { cause });
       link.refuse(error);

@@ -1,5 +1,5 @@
 /**
- * `npx tsx test/console/browser/screenshots.ts [DIRECTORY] [SCENE...]` saves pictures of each screen: light and dark, wide and narrow. The
+ * `node test/console/browser/screenshots.ts [DIRECTORY] [SCENE...]` saves pictures of each screen: light and dark, wide and narrow. The
  * scene `readme` replaces docs/console.png. The default directory is build/screenshots.
  */
 import { join } from 'node:path';

@@ -3,7 +3,7 @@ import { temporaryDirectory } from '../../support/cluster.ts';
 import { createBuilds } from './builds.ts';
 import { roll } from './rolling.ts';
 
-const options = new Command('npx tsx test/release/versions/main.ts')
+const options = new Command('node test/release/versions/main.ts')
   .description(
     'Replaces peers under load, alternating between this build and a test build of the next release.',
   )
@@ -13,7 +13,7 @@ const options = new Command('npx tsx test/release/versions/main.ts')
   .opts<{ replacements: number; seed: number }>();
 
 console.log(
-  `repeat: npx tsx test/release/versions/main.ts --replacements ${options.replacements} --seed ${options.seed}`,
+  `repeat: node test/release/versions/main.ts --replacements ${options.replacements} --seed ${options.seed}`,
 );
 using dir = temporaryDirectory();
 const transactions = await roll(createBuilds(dir.path), { ...options, log: console.log });

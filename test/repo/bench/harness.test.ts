@@ -29,7 +29,7 @@ function start(main: string, ...words: string[]) {
   const root = mkdtempSync(join(tmpdir(), 'bench-test-'));
   const [temporary, report] = [join(root, 'tmp'), join(root, 'report')];
   mkdirSync(temporary);
-  const child = spawn(process.execPath, ['--import', 'tsx', main, '--report', report, ...words], {
+  const child = spawn(process.execPath, [main, '--report', report, ...words], {
     env: { ...process.env, TMPDIR: temporary },
     detached: true,
   });
@@ -49,7 +49,7 @@ function start(main: string, ...words: string[]) {
     report,
     code: once(child, 'close').then(([code]) => code),
     result: (): Result => JSON.parse(readFileSync(join(report, 'result.json'), 'utf8')),
-    files: () => readdirSync(temporary).filter((name) => !name.startsWith('tsx-')),
+    files: () => readdirSync(temporary),
   };
 }
 
@@ -96,7 +96,7 @@ test('a crashed question and a failed rival lose no other result, and leave noth
 test('Ctrl-C ends a blocked question, keeps its rows, and leaves nothing', async () => {
   const run = start(FIXTURES, 'hang-blocked');
   await vi.waitFor(() => expect(run.output.stderr).toContain('pids'), PATIENCE);
-  // A terminal signals the whole process group. tsx's cache is cold, because it is in the new temporary directory.
+  // A terminal signals the whole process group.
   process.kill(-Number(run.child.pid), 'SIGINT');
   expect(await run.code).toBe(130);
   expect(readdirSync(run.report)).toContain('index.html');

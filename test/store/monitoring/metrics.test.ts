@@ -161,7 +161,7 @@ test.each([
 
 test('the tracing channel receives writes, reads from memory and errors', async () => {
   await using store = await open({ name: 'shop' });
-  const { asyncEnd } = tracingChannel<unknown, CommandTrace>('holdfast:command');
+  const { asyncEnd } = tracingChannel<CommandTrace>('holdfast:command');
   const traces: unknown[] = [];
   const listener = (trace: unknown) => traces.push(trace);
   asyncEnd.subscribe(listener);

@@ -123,7 +123,7 @@ test.runIf(IS_LONG)(
     const [report, temporary] = [join(dir.path, 'report'), join(dir.path, 'tmp')];
     mkdirSync(temporary);
     const flags = ['--seed', '1', '--harmless', '--local-reads', '--report', report];
-    const child = spawn(process.execPath, ['--import', 'tsx', MAIN, ...flags], {
+    const child = spawn(process.execPath, [MAIN, ...flags], {
       detached: true,
       stdio: ['ignore', 'pipe', 'inherit'],
       env: { ...process.env, TMPDIR: temporary, TSX_DISABLE_CACHE: '1' },

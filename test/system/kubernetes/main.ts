@@ -26,13 +26,7 @@ if (missing.length > 0) {
 
 // Proxies, credentials and HOLDFAST_ variables of the user must not reach the cluster.
 const env = { PATH: process.env.PATH, HOLDFAST_TEST_WEED: process.env.HOLDFAST_TEST_WEED };
-const run = [
-  process.execPath,
-  '--import',
-  'tsx',
-  join(import.meta.dirname, 'run.ts'),
-  ...process.argv.slice(2),
-];
+const run = [process.execPath, join(import.meta.dirname, 'run.ts'), ...process.argv.slice(2)];
 // In its own process group, so that Ctrl-C kills everything at once instead of starting graceful shutdowns.
 const child = spawn('setpriv', [...ISOLATED.split(' '), ...run], {
   env,

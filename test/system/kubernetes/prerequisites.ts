@@ -25,7 +25,7 @@ export function missingPrerequisites(suites: readonly Suite[], cache: string): s
   if (UTIL_LINUX.some(isMissing)) problems.push(`They need ${UTIL_LINUX.join(', ')}. Install util-linux.`);
   else if (!succeeds('unshare --net --mount --pid --fork --mount-proc true'))
     problems.push(
-      `They need root to create namespaces. Run: sudo env PATH="$PATH" HOLDFAST_CI_CACHE=${cache} node --import tsx test/system/kubernetes/main.ts`,
+      `They need root to create namespaces. Run: sudo env PATH="$PATH" HOLDFAST_CI_CACHE=${cache} node test/system/kubernetes/main.ts`,
     );
   const needsExample = suites.some(({ app }) => app.name === 'orders');
   if (needsExample && !existsSync(join(ROOT, 'examples/service/node_modules')))

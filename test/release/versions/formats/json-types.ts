@@ -1,6 +1,6 @@
 /** Describes JSON formats by their TypeScript types, so that no optional field or variant is left out. */
 import { join } from 'node:path';
-import { API, type Checker, SymbolFlags, type Type, TypeFlags } from 'typescript/unstable/sync';
+import { API, type Checker, SymbolFlags, type Type, TypeFlags } from 'typescript/sync';
 import { ROOT } from '../../../support/markdown.ts';
 
 /** A file in `src/`, and the name of a type in it, or of a `Shape` in capitals. */
@@ -21,7 +21,7 @@ export const isShape = (name: string): boolean => name === name.toUpperCase();
 export function readTypes(sources: Readonly<Record<string, Source>>): Map<string, JsonType> {
   const api = new API({ cwd: ROOT });
   try {
-    const [project] = api.updateSnapshot({ openProjects: [join(ROOT, 'tsconfig.build.json')] }).getProjects();
+    const [project] = api.createSnapshot({ openProjects: [join(ROOT, 'tsconfig.build.json')] }).getProjects();
     const checker = project?.checker as Checker;
     return new Map(
       Object.entries(sources).map(([format, source]) => [
