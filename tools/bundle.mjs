@@ -125,7 +125,7 @@ const { output } = await build({
   input: Object.fromEntries(sources.map((path) => [withoutExtension(path), join(SRC, path)])),
   platform: 'node',
   // Only Node.js built-ins and declared dependencies stay external. The CLI's packages are bundled so that
-  // applications don't have to install them, as are rolldown's helpers, such as the one for `using`.
+  // applications don't have to install them, as are rolldown's helpers.
   external: [/^node:/, ...Object.keys({ ...dependencies, ...peerDependencies })],
   plugins: [ownUrls],
   transform: { target: 'node26' },
