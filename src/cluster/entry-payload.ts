@@ -131,7 +131,7 @@ export function requestsOf(payload: Uint8Array): Buffer[] {
   const buffer = asBuffer(payload);
   const view = viewOf(payload);
   const requests: Buffer[] = [];
-  for (let at = PAYLOAD_HEADER_BYTES; at < buffer.length; ) {
+  for (let at = PAYLOAD_HEADER_BYTES; at < buffer.length;) {
     const session = readU64(view, at);
     at += BATCH_HEADER_BYTES;
     for (let count = buffer.readUInt32LE(at - LENGTH_BYTES); count > 0; count--) {

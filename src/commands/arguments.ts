@@ -13,10 +13,7 @@ type Properties<T, V> = { readonly [Name in keyof T]: V } & { readonly [Symbol.i
 
 /** Pairs as an object, a Map, or an array of pairs. `T` infers the type of an object that is an interface. */
 export type Pairs<K, V, T = never> =
-  | Readonly<Record<string, V>>
-  | ReadonlyMap<K, V>
-  | readonly (readonly [K, V])[]
-  | Properties<T, V>;
+  Readonly<Record<string, V>> | ReadonlyMap<K, V> | readonly (readonly [K, V])[] | Properties<T, V>;
 
 function describe(value: unknown): string {
   if (value === null) return 'null';

@@ -22,7 +22,7 @@ import { mkdirPrivateSync, openPrivateSync } from '../platform/private-files.ts'
 
 /** Writes all of `bytes` at `position`. */
 export function writeAll(fd: number, bytes: Uint8Array, position: number): void {
-  for (let done = 0; done < bytes.length; )
+  for (let done = 0; done < bytes.length;)
     done += writeSync(fd, bytes, done, bytes.length - done, position + done);
 }
 

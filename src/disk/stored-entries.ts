@@ -37,7 +37,7 @@ export class StoredEntries {
 
   /** Yields the entries after `index`, in ascending order. */
   *after(index: LogIndex): Generator<Entry> {
-    for (let next = index + 1; next <= this.lastIndex; ) {
+    for (let next = index + 1; next <= this.lastIndex;) {
       const page = this.#page(next).filter((entry) => entry.index >= next);
       next += page.length;
       yield* page;
@@ -46,7 +46,7 @@ export class StoredEntries {
 
   /** Yields the entries up to `index`, in descending order. */
   *backFrom(index: LogIndex): Generator<Entry> {
-    for (let next = index; next > this.#baseIndex; ) {
+    for (let next = index; next > this.#baseIndex;) {
       const page = this.#page(next).filter((entry) => entry.index <= next && entry.index > this.#baseIndex);
       next -= page.length;
       yield* page.reverse();

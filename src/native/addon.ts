@@ -51,15 +51,7 @@ export type Argument = Bytes | number | bigint;
  * 2^53 are bigints.
  */
 export type ReplyValue =
-  | string
-  | Buffer
-  | number
-  | bigint
-  | null
-  | HoldfastError
-  | ReplyValue[]
-  | ReplyMap
-  | Set<ReplyValue>;
+  string | Buffer | number | bigint | null | HoldfastError | ReplyValue[] | ReplyMap | Set<ReplyValue>;
 export interface ReplyMap extends Map<ReplyValue, ReplyValue> {}
 
 /** Version of the Redis protocol. */

@@ -24,7 +24,7 @@ export function listed<B>(elements: B[] | Joined | undefined): B[] | string[] | 
   const made: string[] = [];
   // Faster than `push`.
   let count = 0;
-  for (let at = 0; at < elements.length; ) {
+  for (let at = 0; at < elements.length;) {
     const start = at + 1;
     at = start + charCodeAt.call(elements, at);
     made[count++] = slice.call(elements, start, at);
@@ -50,7 +50,7 @@ export function recorded(elements: readonly string[] | Joined): Record<string, s
       setField(made, elements[i] as string, elements[i + 1] as string);
     return made;
   }
-  for (let at = 0; at < elements.length; ) {
+  for (let at = 0; at < elements.length;) {
     const start = at + 1;
     const end = start + charCodeAt.call(elements, at);
     at = end + 1 + charCodeAt.call(elements, end);

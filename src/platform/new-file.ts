@@ -79,7 +79,7 @@ export interface Writable {
 
 /** Writes all bytes. A single `write` may write only a part. */
 export async function writeAll(file: Writable, bytes: Uint8Array): Promise<void> {
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     const { bytesWritten } = await file.write(bytes, written, bytes.length - written);
     written += bytesWritten;
   }

@@ -17,7 +17,7 @@ export async function readAuxFields(source: RdbSource): Promise<Map<string, stri
   const { name, chunks } = await openSource(source);
   for await (const chunk of chunks) {
     step(name, tool, () => tool.push(chunk));
-    for (const facts = new FactReader(tool.take()); !facts.isAtEnd; ) {
+    for (const facts = new FactReader(tool.take()); !facts.isAtEnd;) {
       const tag = facts.u8();
       if (tag === FACT.aux) fields.set(facts.text(), facts.text());
       else if (tag === FACT.header) facts.header();

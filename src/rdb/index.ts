@@ -96,7 +96,7 @@ const RECORD_HEADER_BYTES = 6;
 
 /** Returns the records in a chunk of {@link requests}. */
 export function* records(chunk: Buffer): Generator<RequestRecord> {
-  for (let at = 0; at < chunk.length; ) {
+  for (let at = 0; at < chunk.length;) {
     const start = at + RECORD_HEADER_BYTES;
     const end = start + chunk.readUInt32LE(at + 2);
     yield { slot: chunk.readUInt16LE(at), resp: chunk.subarray(start, end) };

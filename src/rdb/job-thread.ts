@@ -96,7 +96,7 @@ export async function readAll(
     if (found.isFIFO()) throw new HoldfastError('IO', `${path}: it is a pipe`);
     let taken = 0;
     let reported = 0;
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       const bytesRead = readSync(file.fd, buffer, 0, buffer.length, null);
       isOver = bytesRead === 0;
       if (!isOver) await take(buffer.subarray(0, bytesRead));

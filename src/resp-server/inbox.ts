@@ -78,7 +78,7 @@ export class Inbox {
 
   /** Passes all messages that have arrived, and the older ones of the receiver's other inboxes. */
   flush(): void {
-    for (let left = this.subscriber.unreadBytes; left > 0 && this.subscriber.unreadBytes > 0; ) {
+    for (let left = this.subscriber.unreadBytes; left > 0 && this.subscriber.unreadBytes > 0;) {
       left -= this.#passOldest();
     }
     this.#continueLater();

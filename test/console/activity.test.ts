@@ -198,7 +198,7 @@ test('a flood of messages is counted instead of kept, and a huge message does no
   const lines = await client.stream('messages', { pattern: 'news:*' });
   await Promise.all(Array.from({ length: 1_000 }, () => store.publish('news:all', 'x'.repeat(3_000))));
   await store.publish('news:all', 'x'.repeat(3_000_000));
-  for (let seen = 0; seen < 1_001; ) {
+  for (let seen = 0; seen < 1_001;) {
     const { items = [], dropped = 0 } = (await lines.next()).value ?? {};
     expect(items.length).toBeLessThanOrEqual(100);
     for (const { message } of items) expect(message).toEqual({ data: 'x'.repeat(2_048), length: 3_000 });

@@ -63,7 +63,7 @@ async function start(dir: string, isCommitted = true) {
   if (isCommitted) log.native.commitAll();
   /** Applies as many entries as possible, and returns their data. */
   const replay = (): string[] => {
-    for (const applied: string[] = []; ; ) {
+    for (const applied: string[] = []; ;) {
       logs.advance(0, 0, true);
       if (log.get(Field.executing) >= 0) {
         applied.push(String(log.entry(log.applied + 1).data));

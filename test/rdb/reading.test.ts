@@ -33,7 +33,7 @@ async function whole(pieces: AsyncIterable<string>): Promise<string> {
 function canonical(bytes: Buffer, size: () => number): unknown {
   const reader = new native.RdbJson(true);
   const found: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const next = at + size();
     found.push(reader.push(bytes.subarray(at, next)));
     at = next;

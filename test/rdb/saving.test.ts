@@ -134,7 +134,7 @@ describe('a saved keyspace', () => {
     const path = temporary.path('dump.rdb');
     await saveFile([source.id], path);
     for await (const records of requests(path)) {
-      for (let at = 0; at < records.length; ) {
+      for (let at = 0; at < records.length;) {
         const length = records.readUInt32LE(at + 2);
         const argv = argvOf(records.subarray(at + 6, at + 6 + length));
         expect(records.readUInt16LE(at)).toBe(native.slotOf(argv[1] ?? ''));
@@ -149,7 +149,7 @@ describe('a saved keyspace', () => {
 /** The words of a RESP array. */
 function argvOf(request: Buffer): Buffer[] {
   const argv: Buffer[] = [];
-  for (let at = request.indexOf('\r\n') + 2; at < request.length; ) {
+  for (let at = request.indexOf('\r\n') + 2; at < request.length;) {
     const end = request.indexOf('\r\n', at);
     const length = Number(request.toString('latin1', at + 1, end));
     argv.push(request.subarray(end + 2, end + 2 + length));

@@ -36,7 +36,7 @@ function split(pieces: readonly Buffer[]): string[] {
 
 function cut(bytes: Buffer, length: () => number): Buffer[] {
   const pieces: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + length();
     pieces.push(bytes.subarray(at, end));
     at = end;

@@ -49,7 +49,7 @@ test.each([1, 2, 3, 4, 5])('in random pieces, seed %i', (seed) => {
     .join('');
   const bytes = Buffer.from(text, 'latin1');
   const pieces: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + 1 + random.below(random.once(3) ? 5000 : 20);
     pieces.push(bytes.subarray(at, end));
     at = end;

@@ -65,7 +65,7 @@ function forgetfulLeader(): () => void {
     replace(ShardDriver.prototype, 'proposal', (original) => {
       return function (this: ShardDriver, from, body) {
         const runs: Uint8Array[] = [];
-        for (const reader = new ByteReader(body); reader.remaining > 0; )
+        for (const reader = new ByteReader(body); reader.remaining > 0;)
           runs.push(...renamed(reader.bytes(reader.u32())));
         const sized = runs.map((run) => new ByteWriter(4 + run.length).u32(run.length).bytes(run).finish());
         return original.call(this, from, Buffer.concat(sized));

@@ -111,7 +111,7 @@ describe('a start', UNTIMED, () => {
       peer.disk.snapshotSeconds = 8;
       const process = kind === 'standby' ? standbyOf(peer) : restart(peer);
       const reasons = new Set<string>();
-      for (const endMs = world.scheduler.now + 60_000; !process.isOpen && world.scheduler.now < endMs; ) {
+      for (const endMs = world.scheduler.now + 60_000; !process.isOpen && world.scheduler.now < endMs;) {
         if (process.engine.work?.step === 'catchUp') reasons.add(process.engine.reasonOfWaiting());
         await stage.write(a, 1).then(() => stage.wait(40, () => process.isOpen));
       }

@@ -120,7 +120,7 @@ export function sendSignal(child: ChildProcess, signal: NodeJS.Signals): void {
  */
 function waitUntilStopped(pid: number): void {
   const runs = (thread: string) => /\) [RS] /.test(readFileSync(`/proc/${pid}/task/${thread}/stat`, 'utf8'));
-  for (const endMs = performance.now() + STOP_MS_MAX; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + STOP_MS_MAX; performance.now() < endMs;) {
     try {
       if (!readdirSync(`/proc/${pid}/task`).some(runs)) return;
     } catch {

@@ -43,7 +43,7 @@ export function startProgram(command: string, args: readonly string[], options: 
 
 /** Waits until stdout matches `pattern`, and returns its first group. Rejects if the command ends before. */
 export async function printed({ child, stdout, output, ended }: Running, pattern: RegExp): Promise<string> {
-  for (let hasEnded = false; ; ) {
+  for (let hasEnded = false; ;) {
     const match = pattern.exec(stdout());
     if (match !== null) return match[1] ?? '';
     if (hasEnded) throw new Error(`the command ended without ${pattern}: ${output()}`);

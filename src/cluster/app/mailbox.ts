@@ -130,7 +130,7 @@ export class Mailbox implements Channel {
   /** Passes each block of outcomes to its shard's client. Returns the total number of outcomes. */
   #settle(blocks: Buffer, length: number): number {
     let count = 0;
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const shard = wordAt(blocks, at) & 0xffff;
       const start = at + BLOCK_HEADER_BYTES;
       at = start + wordAt(blocks, at + 2);

@@ -157,7 +157,7 @@ export class ShardHistory {
     point: RestorePoint,
     onIncomplete?: (snapshot: SnapshotObject) => void,
   ): AsyncGenerator<Step> {
-    for (let { timeline: number, end, index } = point; ; ) {
+    for (let { timeline: number, end, index } = point; ;) {
       const listed = await this.#list(number);
       const { start, logId } = listed.timeline;
       const isPassed = end.index <= index;
@@ -204,7 +204,7 @@ export class ShardHistory {
    * was restored from, if any.
    */
   async *spans(number: number): AsyncGenerator<Span> {
-    for (let limit: RestorePoint | undefined = endOf(number); limit !== undefined; ) {
+    for (let limit: RestorePoint | undefined = endOf(number); limit !== undefined;) {
       const tip: RestorePoint | undefined = await this.#restorableUpTo(limit);
       if (tip === undefined) {
         const { start }: Listed['timeline'] = (await this.#list(limit.timeline)).timeline;

@@ -398,7 +398,7 @@ export class Backups {
   /** Polls `isDone`. Resolves to true when it holds or the store closes, and to false at the deadline. */
   async #until(deadlineMs: Milliseconds, isDone: () => boolean): Promise<boolean> {
     const { clock, guard } = this.#deps;
-    for (let result = false; !this.#ending.signal.aborted; ) {
+    for (let result = false; !this.#ending.signal.aborted;) {
       guard(() => {
         result = isDone();
       });

@@ -191,7 +191,7 @@ export class SnapshotUpload {
 /** Reads the next snapshot part from `stream`. The last part may be short, and an empty buffer means end of stream. */
 async function readPart(stream: SaveStream): Promise<Buffer> {
   const chunks: Buffer[] = [];
-  for (let bytes = 0; bytes < OBJECT_BYTES; ) {
+  for (let bytes = 0; bytes < OBJECT_BYTES;) {
     const chunk = await stream.read(Math.min(READ_BYTES, OBJECT_BYTES - bytes));
     if (chunk.length === 0) break;
     chunks.push(chunk);

@@ -270,7 +270,7 @@ export class Uploads implements OwnShards {
     const target = ownership?.target;
     if (target === undefined) return;
     // Another closing peer can win the same manifest number. Each peer wins only once, so this loop terminates.
-    for (let result: ManifestResult | undefined = 'overtaken'; result === 'overtaken'; )
+    for (let result: ManifestResult | undefined = 'overtaken'; result === 'overtaken';)
       result = await this.#putManifest(target, true).catch(logBug);
     // B11: a store that only ever runs for seconds never reaches its periodic upkeep.
     await archive

@@ -116,7 +116,7 @@ class Planner {
   #addCopy(first: ShardId): void {
     const { costs, shards, sources } = this.#cheapestPaths(first);
     const totals = costs.map((cost, member) => cost + this.#loadCost * (this.#held[member]?.size ?? 0));
-    for (let member = totals.indexOf(Math.min(...totals)); member !== NONE; ) {
+    for (let member = totals.indexOf(Math.min(...totals)); member !== NONE;) {
       const shard = shards[member] as ShardId;
       const source = sources[member] as number;
       this.#rows[shard] = [...(this.#rows[shard] ?? []).filter((other) => other !== source), member];

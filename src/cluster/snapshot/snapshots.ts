@@ -613,7 +613,7 @@ export class Snapshots {
     const term = driver.raft.status().term;
     const offer = encodeSnapshotOffer(shard, { transfer, from: self, term, entryId, sizeBytes });
     if (!(await this.#sendFrame(outgoing, entryId, offer))) return false;
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const chunk = await this.#nextChunk(outgoing, source, offset);
       if (chunk === undefined || !(await outgoing.waitForCredit(offset + chunk.data.length))) return false;
       if (!outgoing.needsChunks) return true;

@@ -39,7 +39,7 @@ export async function catchUp(deps: CatchUpDeps): Promise<void> {
   const { clock } = deps;
   const watch = new ProgressWatch();
   const stallMsMax = Math.min(STALL_MS_MAX, deps.openTimeoutMs / 4);
-  for (let gainedAtMs = clock.now(); clock.now() - gainedAtMs < stallMsMax; ) {
+  for (let gainedAtMs = clock.now(); clock.now() - gainedAtMs < stallMsMax;) {
     const late = await lateShards(deps, Math.min(ROUND_MS, stallMsMax));
     if (late.length === 0) return;
     const work = deps.work().filter(({ shard }) => shard !== undefined && late.includes(shard));

@@ -75,7 +75,7 @@ interface Attached {
 export function decodeCounts(body: Buffer): { id: ProcessId; flags: number; counts: [Name, number][] } {
   if (body.length <= ID_BYTES) throw protocolError('truncated subscriber counts');
   const counts: [Name, number][] = [];
-  for (let at = ID_BYTES + 1; at < body.length; ) {
+  for (let at = ID_BYTES + 1; at < body.length;) {
     const start = at + COUNT_HEADER_BYTES;
     const end = start < body.length ? start + body.readUInt32LE(at + 4) : start;
     if (end === start || end > body.length || body.readUInt8(start) > Topic.shardChannel) {

@@ -30,10 +30,7 @@ export interface ScoredMember<B extends Bytes = Bytes> {
 
 /** One or several members with their scores, or an object or Map from member to score. */
 export type ScoredMembers =
-  | ScoredMember
-  | readonly ScoredMember[]
-  | ReadonlyMap<Bytes, number>
-  | Readonly<Record<string, number>>;
+  ScoredMember | readonly ScoredMember[] | ReadonlyMap<Bytes, number> | Readonly<Record<string, number>>;
 
 /**
  * A bound of a score range: a number (inclusive), or Redis's notation: `'(5'` (exclusive), `'-inf'`,

@@ -15,8 +15,7 @@ export interface SchemaIssue {
 
 /** A validation result: either the output value or the issues found. */
 export type SchemaResult<Output> =
-  | { readonly value: Output; readonly issues?: undefined }
-  | { readonly issues: readonly SchemaIssue[] };
+  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] };
 
 /**
  * A schema from any library that implements version 1 of [Standard Schema](https://standardschema.dev), such as Zod,
@@ -35,12 +34,7 @@ type Omitted = undefined | symbol | ((...args: never[]) => unknown);
 
 /** A value that JSON returns unchanged. The test for it also ends the recursion of {@link Parsed} for recursive types. */
 type Plain =
-  | string
-  | number
-  | boolean
-  | null
-  | readonly Plain[]
-  | { readonly [name: string]: Plain | undefined };
+  string | number | boolean | null | readonly Plain[] | { readonly [name: string]: Plain | undefined };
 
 /** The type of a `T` after `JSON.stringify` and `JSON.parse`: a `Date` has become a string, and methods are missing. */
 export type Parsed<T> = unknown extends T

@@ -87,7 +87,7 @@ export async function listenInTurn({ newRouter, address, shared, hasEnded }: Tur
     });
   };
   const standBy = async (): Promise<void> => {
-    for (let hasYielded = false; ; ) {
+    for (let hasYielded = false; ;) {
       // The page should show a healthy process. If there is none, this process listens again, and shows why it has ended.
       if (!hasYielded && hasEnded()) {
         hasYielded = true;

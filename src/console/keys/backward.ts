@@ -53,7 +53,7 @@ function startOf(read: PartReader, newest: bigint, count: number): bigint {
 /** Returns a page of a stream in descending order, from the id `cursor` or from the newest entry. */
 export function entriesBackward(read: PartReader, cursor: string | undefined): Rows {
   const newest = cursor === undefined ? ID_MAX : parseId(cursor);
-  for (let count = PAGE_ROWS; ; ) {
+  for (let count = PAGE_ROWS; ;) {
     const start = startOf(read, newest, count);
     const part = read({ fromId: textOf(start), rows: count });
     const rows = part.rows.filter((row) => idOf(row) <= newest);

@@ -150,7 +150,7 @@ function checksum(bytes: Buffer, start: number, body: Buffer): number {
 /** Returns views of the complete frames that follow each other in `bytes`. */
 export function splitFrames(bytes: Buffer): Buffer[] {
   const frames: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + LENGTH_BYTES + wordAt(bytes, at);
     frames.push(bytes.subarray(at, end));
     at = end;

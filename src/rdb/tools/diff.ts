@@ -112,7 +112,7 @@ const LIBRARIES = 2n ** 64n - 1n;
 const HEADER_BYTES = 32;
 
 function* differencesIn(batch: Buffer, strings: boolean): Generator<Difference<RdbBytes>> {
-  for (let at = 0; at < batch.length; ) {
+  for (let at = 0; at < batch.length;) {
     const kind = KINDS[batch.readUInt8(at)] ?? 'changed';
     const changed = batch.readUInt8(at + 1);
     const before = sideOf(batch.readUInt8(at + 2), batch.readBigInt64LE(at + 4));

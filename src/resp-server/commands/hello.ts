@@ -59,7 +59,7 @@ function parseHello(
   if (protocol === undefined) return 'NOPROTO unsupported protocol version';
   let name: string | undefined;
   let credentials: Buffer[] | undefined;
-  for (let i = 0; i < options.length; ) {
+  for (let i = 0; i < options.length;) {
     const option = options[i]?.toString('latin1').toUpperCase() ?? '';
     const left = options.length - i - 1;
     if (option === 'AUTH' && left >= 2) {

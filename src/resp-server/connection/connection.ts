@@ -332,7 +332,7 @@ export class Connection implements ClientConnection {
   #acceptAll(): void {
     // A socket can deliver many pieces in one turn. For a client without a password, they count together.
     if (!this.#dispatcher.isAnonymous) this.#turnBytes = 0;
-    for (let hasRun = true; hasRun && this.#mayAccept; ) {
+    for (let hasRun = true; hasRun && this.#mayAccept;) {
       const unreadBytes = this.inputBytes;
       hasRun = this.#acceptNext();
       this.#turnBytes += unreadBytes - this.inputBytes;

@@ -59,7 +59,7 @@ export class SharedValue<T> {
    */
   update(change: (value: T) => T): void {
     const { text: shared } = this.memory;
-    for (let isStored = false; !isStored; ) {
+    for (let isStored = false; !isStored;) {
       const value = change(this.get());
       const text = Buffer.from(JSON.stringify(value));
       if (text.length > shared.maxByteLength) {

@@ -124,7 +124,7 @@ async function announcedFile(
 }
 
 async function* piecesOf(source: RedisConnection, bytes: number): AsyncGenerator<Buffer> {
-  for (let left = bytes; left > 0; ) {
+  for (let left = bytes; left > 0;) {
     const piece = await source.some(Math.min(PIECE_BYTES, left));
     left -= piece.length;
     yield piece;
@@ -133,7 +133,7 @@ async function* piecesOf(source: RedisConnection, bytes: number): AsyncGenerator
 
 /** Yields the data up to the marker. The last bytes are held back, because they could be the marker. */
 async function* piecesUpTo(source: RedisConnection, mark: Buffer): AsyncGenerator<Buffer> {
-  for (let held = Buffer.alloc(0); !held.equals(mark); ) {
+  for (let held = Buffer.alloc(0); !held.equals(mark);) {
     const received = Buffer.concat([held, await source.some(PIECE_BYTES)]);
     held = Buffer.from(received.subarray(-mark.length));
     yield received.subarray(0, received.length - held.length);

@@ -93,7 +93,7 @@ export class RespClient {
 
   /** Returns the next line, without its line ending. This and {@link some} are for replication, which is not all RESP. */
   async line(): Promise<string> {
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const end = this.#held.indexOf('\n', from);
       if (end >= 0) {
         const line = this.#held.toString('utf8', 0, end).replace(/\r$/, '');

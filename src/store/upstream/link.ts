@@ -145,7 +145,7 @@ export class UpstreamLink {
 
   /** Reads the offset of the server through another connection. Its errors do not affect the stream. */
   async #measureLag(signal: AbortSignal): Promise<void> {
-    for (let source: RedisConnection | undefined; !signal.aborted; ) {
+    for (let source: RedisConnection | undefined; !signal.aborted;) {
       try {
         await sleep(HEARTBEAT_MS, { signal });
         source ??= await this.#connect(signal);

@@ -72,7 +72,7 @@ export function network(): Network {
 
 /** Returns an IP address that no open store has. */
 export function newDriver(): string {
-  for (const state = network(); ; ) {
+  for (const state = network(); ;) {
     const host = ownHostOf(++state.hostCount);
     if (state.routes.every((route) => route.host !== host)) return host;
   }

@@ -30,7 +30,7 @@ export function adopt<T>(value: T): T {
 /** A cycle ends by itself, because a container with the new prototype is not visited again. */
 function changePrototypes(root: unknown, global: typeof globalThis): void {
   // A stored JSON value can be nested more deeply than the stack allows.
-  for (const waiting = [root]; waiting.length > 0; ) {
+  for (const waiting = [root]; waiting.length > 0;) {
     const value = waiting.pop();
     if (typeof value !== 'object' || value === null) continue;
     const name = CONTAINERS.get(Object.getPrototypeOf(value));

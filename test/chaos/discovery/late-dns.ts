@@ -90,7 +90,7 @@ export class LateNameServer implements AsyncDisposable {
     const lateness = this.#lateness;
     // A cache has been filled at some time before the first process starts.
     await sleep(random.below(lateness.ttlMs + 1), undefined, { ref: false });
-    for (let servedFromMs = nowMs(); !this.#isDisposed; ) {
+    for (let servedFromMs = nowMs(); !this.#isDisposed;) {
       const [listed, listedAtMs] = [records(), nowMs()];
       await sleep(random.below(lateness.delayMs + 1), undefined, { ref: false });
       if (this.#isDisposed) return;

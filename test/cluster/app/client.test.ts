@@ -43,7 +43,7 @@ describe('a client', () => {
     const { client, posted } = open();
     client.receive({ type: 'space', shard: 0, fullDisk: 'the disk is full' });
     const errors: unknown[] = [];
-    for (const endMs = performance.now() + 200; performance.now() < endMs; )
+    for (const endMs = performance.now() + 200; performance.now() < endMs;)
       await client.request(['DEL', 'k'], decodeText).catch((error) => errors.push(error));
     expect(errors[0]).toMatchObject({ code: 'DISK_FULL', mayTakeEffect: false });
     expect(errors.length).toBeLessThan(40);

@@ -51,7 +51,7 @@ function settle(first: Configuration, policy?: MaxMemoryPolicy, absent = '') {
   const moves = new Moves(reports, () => []);
   const parts: number[] = [];
   let last = first;
-  for (let next: Configuration | undefined = first; next !== undefined; ) {
+  for (let next: Configuration | undefined = first; next !== undefined;) {
     last = next;
     parts.push(partsOf(last.placement ?? []));
     report(reports, last, policy);

@@ -15,7 +15,7 @@ import { frameHeaderBytes } from '../../../src/net/codec/frame.ts';
 
 function piecesOf(index: number, outcomes: Buffer): Piece[] {
   const pieces: Piece[] = [];
-  for (let offset = 0; offset < outcomes.length; ) {
+  for (let offset = 0; offset < outcomes.length;) {
     const { frame, end } = encodePiece(1, { isRead: false, key: 7, index, outcomes }, offset);
     pieces.push(decodePiece(frame.subarray(frameHeaderBytes)));
     offset = end;

@@ -247,7 +247,7 @@ describe('consumers of a group', () => {
       wait.then(() => served.push(i)).catch(() => {});
     }
     const drain = async (expected: number): Promise<number> => {
-      for (let attempts = 0; ; ) {
+      for (let attempts = 0; ;) {
         const sent = await log.next();
         if (sent.length === 0 && served.length >= expected) return attempts;
         attempts += sent.length;

@@ -195,7 +195,7 @@ describe('threads', { timeout: 60_000 }, () => {
       const other = once(worker, 'message');
       await expect.poll(() => native.waiterCount(keyspace.id), { timeout: 10_000 }).toBe(2);
       keyspace.rpush('q', ['1', '2']);
-      for (const endMs = performance.now() + 20; performance.now() < endMs; );
+      for (const endMs = performance.now() + 20; performance.now() < endMs;);
       expect(await own).toEqual({ key: 'q', item: '1' });
       expect(await other).toEqual([[2]]);
     }

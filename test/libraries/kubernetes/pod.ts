@@ -115,7 +115,7 @@ export class Pod {
   ): Promise<void> {
     const { periodSeconds = 10, failureThreshold = 3 } = probe ?? {};
     const { signal } = this.#running;
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       const result = await this.ask(probe);
       if (signal.aborted) return;
       if (result !== undefined && result !== results.at(-1)) results.push(result);

@@ -102,7 +102,7 @@ describe('the load', () => {
     const stallMs = 200;
     let isFirst = true;
     const request = async () => {
-      for (const endMs = clockMs() + (isFirst ? stallMs : 0); clockMs() < endMs; );
+      for (const endMs = clockMs() + (isFirst ? stallMs : 0); clockMs() < endMs;);
       isFirst = false;
     };
     const latenciesMs = await runLoad({ perSecond: 1_000, seconds: 0.05 }, request, new SeededRandom(1));

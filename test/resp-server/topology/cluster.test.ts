@@ -204,7 +204,7 @@ describe('with the option cluster', () => {
     const own = await connect(b).keys('*');
     let [cursor, keys] = await connect(b).scan(0);
     await move('abc');
-    for (const node = connect(b); cursor !== '0'; ) {
+    for (const node = connect(b); cursor !== '0';) {
       const [next, page] = await node.scan(cursor, 'COUNT', 50);
       cursor = next;
       keys.push(...page);

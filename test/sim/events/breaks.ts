@@ -11,7 +11,7 @@ const Tag = { subscribe: 4, end: 10, resume: 13 } as const;
 
 /** Sets the index in each item with this tag to 0. For a subscription, that means the present index of the outlet. */
 function eraseIndexes(items: Buffer, tag: number): void {
-  for (let at = 0; at < items.length; ) {
+  for (let at = 0; at < items.length;) {
     if (items[at] === tag) items.writeBigUInt64LE(0n, at + 1);
     const parts = items.readUInt8(at + 9);
     at += 10;

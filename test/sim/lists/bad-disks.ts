@@ -20,7 +20,7 @@ function withDisks(processes: number, play: Play): Partial<Swarm> {
 /** Keeps asking every process whether it is safe to stop. Returns those that said yes in the last round. */
 async function askAll(script: Script, ms: number, writer?: Peer): Promise<Peer[]> {
   let safe: Peer[] = [];
-  for (const untilMs = script.world.scheduler.now + ms; script.world.scheduler.now < untilMs; ) {
+  for (const untilMs = script.world.scheduler.now + ms; script.world.scheduler.now < untilMs;) {
     if (writer !== undefined) await script.write(writer, 1);
     await script.wait(400);
     safe = [];

@@ -109,7 +109,7 @@ test.runIf(IS_LONG)('a fault in one shard stops the peer in all shards', { timeo
   for (let i = 0; faults.length === 0 && i < 4 * COMPARE_EVERY_ENTRIES; i++)
     await other.set(keyOf(1), String(i));
   expect(faults).toEqual(['LOST_STATE']);
-  for (const until = Date.now() + 1_000; Date.now() < until; ) {
+  for (const until = Date.now() + 1_000; Date.now() < until;) {
     expect(() => victim.leased.get(keyOf(0))).toThrow(expect.objectContaining({ code: 'LOST_STATE' }));
     await sleep(5);
   }

@@ -139,7 +139,7 @@ export function skipRequests(requests: Uint8Array, count: number): Uint8Array {
 export function splitNonHostOutcomes(collected: Uint8Array): Map<SessionId, Buffer> {
   const view = viewOf(collected);
   const parts = new Map<SessionId, Uint8Array[]>();
-  for (let at = 0; at < collected.length; ) {
+  for (let at = 0; at < collected.length;) {
     const session = readU64(view, at);
     const start = at + 8 + LENGTH_BYTES;
     at = start + view.getUint32(start - LENGTH_BYTES, true);
@@ -152,7 +152,7 @@ export function splitNonHostOutcomes(collected: Uint8Array): Map<SessionId, Buff
 /** Decodes a sequence of outcomes. Throws `PROTOCOL` if a leader has sent an incomplete one. */
 export function decodeOutcomes(bytes: Uint8Array): RequestOutcome[] {
   const outcomes: RequestOutcome[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const outcome = decodeOutcome(bytes, at);
     outcomes.push(outcome);
     at = outcome.replyEnd;

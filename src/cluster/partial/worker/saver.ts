@@ -167,7 +167,7 @@ class Attempt {
     try {
       await file.truncate();
       const write = writerWithHeadroom(file, part.path);
-      for (let receivedBytes = 0; part.done < 1; ) {
+      for (let receivedBytes = 0; part.done < 1;) {
         const { state, sizeBytes, bytes } = await this.#ask(part, 'read');
         if (state === 'wait') await sleep(POLL_MS);
         else {

@@ -55,7 +55,7 @@ export async function readFromCheckpoint(dir: string, disk: SteppedDisk): Promis
 
 /** Yields the type of each record in a segment. `native/src/disk/block.rs` has the layout. */
 export function* recordTypesIn(segment: Buffer): Generator<number> {
-  for (let at = SEGMENT_HEADER_BYTES; at + BLOCK_HEADER_BYTES < segment.length; ) {
+  for (let at = SEGMENT_HEADER_BYTES; at + BLOCK_HEADER_BYTES < segment.length;) {
     const end = at + BLOCK_HEADER_BYTES + segment.readUInt32LE(at);
     for (at += BLOCK_HEADER_BYTES; at < end; at += RECORD_HEADER_BYTES + segment.readUInt32LE(at + 1)) {
       yield segment.readUInt8(at);

@@ -12,7 +12,7 @@ export async function* probeResults(
   if (probe === undefined) return;
   const { httpGet, periodSeconds, timeoutSeconds, failureThreshold } = probe;
   const port = ports.find(({ name }) => name === httpGet.port)?.containerPort ?? httpGet.port;
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     await sleep(periodSeconds * 1_000);
     const isOk = await succeeds(`http://${ip}:${port}${httpGet.path}`, timeoutSeconds);
     if (signal.aborted) return;
