@@ -75,7 +75,8 @@ export function contentOf({ id, bytes }: Keyspace): Write[] {
       const value = call('DUMP', key) as Buffer | null;
       // The key can expire between these commands.
       if (value === null) continue;
-      const restore = ['RESTORE', key, Math.max(expiresAtMs, 0), value, 'ABSTTL'];
+      // biome-ignore lint/complexity/useMathMinMax: `Math.max` throws for a bigint.
+      const restore = ['RESTORE', key, expiresAtMs < 0 ? 0 : expiresAtMs, value, 'ABSTTL'];
       writes.push(['HOLDFAST.DB', database, ...restore]);
     }
   }
