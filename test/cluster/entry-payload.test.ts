@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RequestWriter, timeOf } from '../../src/cluster/entry-payload.ts';
 import { decodeOutcomes } from '../../src/cluster/partial/worker/non-host-frames.ts';
@@ -16,8 +16,8 @@ describe('requests on their way to the log', () => {
     expect(taken.subarray(4).toString()).toBe(resp(['SET', 'ключ', 'v', '12', '34', Buffer.from([1, 2])]));
   });
 
-  it('preserve the boundaries between arbitrary arguments', () => {
-    fc.assert(
+  it('preserve the boundaries between arbitrary arguments', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(fc.string({ unit: 'grapheme' }), { minLength: 1 })), (requests) => {
         const writer = new RequestWriter();
         for (const argv of requests) writer.write(argv);

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogRecord } from '../../src/disk/log-content.ts';
 import { LogFile, type LogFileOptions } from '../../src/disk/log-file.ts';
@@ -56,8 +56,8 @@ describe('log on disk', () => {
   });
 
   // This test syncs about 1,500 times. macOS has no `/dev/shm`, and flushes the disk's cache for each sync.
-  it('matches an in-memory model across writes, segments, base changes, compaction and restarts', () => {
-    fc.assert(
+  it('matches an in-memory model across writes, segments, base changes, compaction and restarts', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const dir = emptyDirectory();
         const model = new Model();

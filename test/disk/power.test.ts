@@ -2,7 +2,7 @@
 import { existsSync, fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FsyncMode } from '../../src/disk/log-content.ts';
 import { LogFile, type LogFileOptions } from '../../src/disk/log-file.ts';
@@ -222,8 +222,8 @@ const step = fc.oneof(
 describe('a log after a power failure', () => {
   it.each(['always', 'everysec'] as const)(
     'has everything that was synced, or read at startup (%s)',
-    (fsync) => {
-      fc.assert(
+    async (fsync) => {
+      await fc.assert(
         fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
           const machine = new Machine(fsync);
           for (const taken of steps) {
@@ -243,7 +243,7 @@ describe('a log after a power failure', () => {
       actions: fc.array(fc.constantFrom(...ACTIONS), { maxLength: 30, size: 'max' }),
       losses: fc.array(fc.constantFrom<Loss>('all', 'middle', 'nothing'), { maxLength: 3 }),
     });
-    const survives = fc.asyncProperty(fc.array(run, { minLength: 3, maxLength: 3 }), async (runs) => {
+    const survives = fc.property(fc.array(run, { minLength: 3, maxLength: 3 }), async (runs) => {
       const machine = new BusyMachine();
       await machine.start();
       for (const { actions, losses } of runs) {

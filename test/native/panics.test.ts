@@ -71,7 +71,7 @@ test('a panic ends the feeds of its store', async () => {
   const settled = Promise.allSettled([messages.read(), changes.read(position)]);
   panic(keyspace);
   expect(await settled).toEqual(Array(2).fill({ status: 'rejected', reason: faulted }));
-  for (const source of [messages, changes, keyspace]) source.close();
+  for (const source of [messages, changes, keyspace]) await source.close();
 });
 
 test('a panic disconnects the subscribers of the port', async () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../src/base/limits.ts';
 import {
@@ -25,13 +25,13 @@ const fields = { from: 2, to: 1, term: 1, prevIndex: 0, prevTerm: 0, commit: 0, 
 const probe = encodeFullMessage(0, { type: 'append', ...fields, quiet: false, entries: [] });
 
 describe('frames', () => {
-  it('come out as they went in, whatever the chunks', () => {
+  it('come out as they went in, whatever the chunks', async () => {
     const frame = fc.record({
       kind: fc.constantFrom(...Object.values(FrameKind)),
       shard: fc.nat({ max: 0xffff }),
       body: fc.uint8Array({ maxLength: 300 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 6 }), fc.array(fc.nat({ max: 2_000 })), (frames, cuts) => {
         const stream = Buffer.concat(frames.map(({ kind, shard, body }) => encodeFrame(kind, shard, body)));
         const places = [...new Set([0, ...cuts.map((cut) => cut % (stream.length + 1)), stream.length])];

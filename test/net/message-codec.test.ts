@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/codec/frame.ts';
 import {
@@ -31,8 +31,8 @@ const refusal = (reason: RegExp) =>
   expect.objectContaining({ code: 'PROTOCOL', message: expect.stringMatching(reason) });
 
 describe('messages', () => {
-  it('come out as they went in', () => {
-    fc.assert(
+  it('come out as they went in', async () => {
+    await fc.assert(
       fc.property(shard, message, (group, sent) => {
         const frame = only(encodeFullMessage(group, sent));
         expect(frame.kind).toBe(FrameKind.message);
@@ -43,8 +43,8 @@ describe('messages', () => {
     );
   });
 
-  it('with entries reach the native log unchanged', () => {
-    fc.assert(
+  it('with entries reach the native log unchanged', async () => {
+    await fc.assert(
       fc.property(append, (sent) => {
         const { logs, log, queue } = steppedLog({
           id: sent.to,
@@ -59,8 +59,8 @@ describe('messages', () => {
     );
   });
 
-  it('cut short at any byte, or with one too many, are refused', () => {
-    fc.assert(
+  it('cut short at any byte, or with one too many, are refused', async () => {
+    await fc.assert(
       fc.property(message, (sent) => {
         const { body } = only(encodeFullMessage(0, sent));
         for (let length = 0; length < body.length; length += 1) {
@@ -74,8 +74,8 @@ describe('messages', () => {
     );
   });
 
-  it('made of noise end in an error of the protocol and in nothing else', () => {
-    fc.assert(
+  it('made of noise end in an error of the protocol and in nothing else', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.integer({ min: 1, max: 13 }), (noise, type) => {
         for (const read of [decodeChecked, decodeHeartbeats, decodeHeartbeatReplies]) {
           try {
@@ -89,8 +89,8 @@ describe('messages', () => {
     );
   });
 
-  it('that are heartbeats share one frame', () => {
-    fc.assert(
+  it('that are heartbeats share one frame', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ shard, message: heartbeat }), { maxLength: 64 }),
         fc.array(fc.record({ shard, message: heartbeatReply }), { maxLength: 64 }),

@@ -1,5 +1,5 @@
 /** Generators of protocol messages for property tests. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Heartbeat, HeartbeatReply } from '../../src/raft/types.ts';
 import type { FullAppend, FullMessage } from '../support/log-messages.ts';
 

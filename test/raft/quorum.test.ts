@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FollowerField } from '../../src/raft/native-log.ts';
 import { majority, quorumValue } from '../../src/raft/quorum.ts';
@@ -58,7 +58,7 @@ describe('quorum (TR8)', () => {
     expect(nativeQuorum(values)).toBe(index);
   });
 
-  it('matches a naive implementation', () => {
+  it('matches a naive implementation', async () => {
     const vectors = fc.array(
       fc.constantFrom(0, 1, 2, 3, Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY),
       {
@@ -66,7 +66,7 @@ describe('quorum (TR8)', () => {
         maxLength: 9,
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(vectors, (values) => {
         expect(quorumValue(values)).toBe(obvious(values));
       }),
@@ -74,10 +74,10 @@ describe('quorum (TR8)', () => {
     );
   });
 
-  it('in the native log needs both majorities during a change, and ignores non-voters (C1, C9)', () => {
+  it('in the native log needs both majorities during a change, and ignores non-voters (C1, C9)', async () => {
     const ids = [1, 2, 3, 4, 5, 6, 7];
     const indexes = fc.array(fc.nat(4), { minLength: ids.length, maxLength: ids.length });
-    fc.assert(
+    await fc.assert(
       fc.property(
         indexes,
         fc.subarray(ids, { minLength: 1 }),

@@ -1,5 +1,5 @@
 /** Power failures on peers that acknowledge entries before syncing them (rules P1 to P4). */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nextRollCallTerm } from '../../src/raft/generation.ts';
 import type { MemberId } from '../../src/raft/types.ts';
@@ -77,7 +77,7 @@ describe('after a power failure', () => {
     expect(leaders(cluster)).toHaveLength(1);
   });
 
-  it('a late peer fails if and only if it applied a lost entry, and never acknowledges it (P4)', () => {
+  it('a late peer fails if and only if it applied a lost entry, and never acknowledges it (P4)', async () => {
     const count = fc.nat(3);
     const property = fc.property(count, count, fc.boolean(), (lost, later, hasSnapshot) => {
       const cluster = written();
@@ -99,7 +99,7 @@ describe('after a power failure', () => {
       expect(() => cluster.run(1_000)).toThrow(expect.objectContaining({ code: 'LOST_STATE' }));
       expect(raft.followers().find((follower) => follower.id === 3)?.match).toBeLessThanOrEqual(SYNCED + 1);
     });
-    fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: 40 });
   });
 });
 

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { expect, test } from 'vitest';
@@ -94,14 +94,9 @@ test.each([
   await using reference = await openStore();
   await createRedis(reference).monitor();
   const lengths = fc.array(fc.nat(200), { maxLength: 8 });
-  const property = fc.asyncProperty(
-    fc.constantFrom(0, 2, 3),
-    input,
-    lengths,
-    async (protocol, requests, cuts) => {
-      const text = requests.join('');
-      expect(await play(fast, protocol, text, cuts)).toEqual(await play(reference, protocol, text, []));
-    },
-  );
+  const property = fc.property(fc.constantFrom(0, 2, 3), input, lengths, async (protocol, requests, cuts) => {
+    const text = requests.join('');
+    expect(await play(fast, protocol, text, cuts)).toEqual(await play(reference, protocol, text, []));
+  });
   await fc.assert(property, { numRuns: RUNS });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Elections } from './checkers/elections.ts';
 import { ListHistory, linearizable, type Push, type Read } from './checkers/lists.ts';
@@ -43,14 +43,14 @@ describe('the checker of lists', () => {
     expect(linearizable([push(0, 10)], [read(2, 3, 1), read(4, 5, 0)])).toBe(false);
   });
 
-  it('agrees with a search through all orders', () => {
+  it('agrees with a search through all orders', async () => {
     const interval = fc.tuple(fc.nat(12), fc.integer({ min: 1, max: 6 }), fc.boolean());
     const pushes = interval.map(([start, length, ends]) => push(start, ends ? start + length + 0.5 : 1e9));
     const reads = fc
       .tuple(interval, fc.nat(3))
       .map(([[start, length], value]) => read(start, start + length + 0.5, value));
     const calls = fc.tuple(fc.array(pushes, { maxLength: 3 }), fc.array(reads, { maxLength: 4 }));
-    fc.assert(
+    await fc.assert(
       fc.property(calls, ([written, seen]) => {
         expect(linearizable(written, seen)).toBe(hasOrder(written, seen));
       }),

@@ -98,7 +98,7 @@ export class VirtualStateMachine extends PartialModeMachine {
   }
 
   override replay(index: LogIndex, payload: Uint8Array): Promise<unknown> | undefined {
-    super.replay(index, withNativeVersion(payload));
+    void super.replay(index, withNativeVersion(payload));
     let finished = (): void => {};
     if (!this.#options.execute(() => finished())) return undefined;
     return new Promise<void>((resolve) => {

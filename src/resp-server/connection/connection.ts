@@ -391,7 +391,7 @@ export class Connection implements ClientConnection {
     this.#pendingCount += count;
     this.#requestBytes += requestBytes;
     const startedAtMs = stopwatchMs();
-    promise.then((value) => {
+    void promise.then((value) => {
       pending.replies = Array.isArray(value) ? value : [value];
       this.#dispatcher.stall.settled(pending.replies.at(-1) ?? '', startedAtMs);
       for (const reply of pending.replies) this.#waitingBytes += reply.length;

@@ -25,7 +25,7 @@ export class Waits {
   /** Adds a request that was started. */
   add(id: string, request: Blocked): void {
     this.#requests.set(id, request);
-    request.reply.then((reply) => {
+    void request.reply.then((reply) => {
       this.#requests.delete(id);
       this.onReply(reply === '' ? '' : `(${id}\r\n`, reply);
     });

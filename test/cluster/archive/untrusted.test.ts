@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   logsIn,
@@ -218,7 +218,7 @@ describe('the object name parser', () => {
     expect(snapshotsIn(listing, PLACE).map(({ parts }) => parts)).toEqual([1_000_000, 2]);
   });
 
-  test('accepts only names that a peer could have written', () => {
+  test('accepts only names that a peer could have written', async () => {
     const valid = [
       names.timeline(1),
       names.manifest(1, 2),
@@ -259,7 +259,7 @@ describe('the object name parser', () => {
       }
       for (const { wallMs } of [...logs, ...snapshots]) expect(new Date(wallMs).getTime()).toBe(wallMs);
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 });
 
@@ -323,7 +323,7 @@ describe('JSON with a valid checksum', { timeout: repetitions(15_000, 120_000) }
     const objects = new Objects(storage, 'archive', 'id');
     await objects.putJson(name, valid);
     await read(objects);
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.constantFrom(...pathsIn(valid)),
       fc.jsonValue({ maxDepth: 2 }),
       async (path, value) => {

@@ -1,5 +1,5 @@
 /** Voter selection in a discovered cluster (rule C8), and decoding of roll call messages. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type RunningProcess, Succession } from '../../../src/cluster/members/succession.ts';
 import {
@@ -102,9 +102,9 @@ describe('voter selection in a discovered cluster', () => {
     expect(idsOf({ members: [p1, p2], running: [p1, p2], voters: 1 })).toEqual([1]);
   });
 
-  test('converges on as many zones and hosts as possible', () => {
+  test('converges on as many zones and hosts as possible', async () => {
     const places = fc.array(fc.tuple(fc.nat(2), fc.nat(2)), { minLength: 3, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(places, (drawn) => {
         const running = drawn.map(([zone, host], at) =>
           process(at + 1, { zone: `z${zone}`, address: `h${zone}-${host}:${at + 1}` }),
@@ -149,10 +149,10 @@ describe('a roll call message', () => {
     expect(decodeRollCall(encodeRollCall(message).subarray(frameHeaderBytes))).toEqual(message);
   });
 
-  test('with any other value in a field is accepted or refused with PROTOCOL', () => {
+  test('with any other value in a field is accepted or refused with PROTOCOL', async () => {
     const fields = ['round', 'answer', 'subject', 'term', 'position', 'roll', ...Object.keys(answer)];
     const changes = fc.dictionary(fc.constantFrom(...fields), fc.jsonValue({ maxDepth: 2 }), { maxKeys: 2 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...messages), changes, (message, changed) => {
         try {
           decoded({ ...message, answer: { ...answer, ...changed }, ...changed });

@@ -1,6 +1,6 @@
 /** Blocked clients, messages, client-side caches and feeds on a process that does not host the shard. */
 import { once } from 'node:events';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { LeaderPages } from '../../../dist/cluster/partial/app/leader-pages.js';
@@ -374,11 +374,11 @@ it('completes a page without an unresponsive leader, and adds its late reply to 
   expect(replies).toHaveLength(1);
 });
 
-it('refuses malformed frames with PROTOCOL', () => {
+it('refuses malformed frames with PROTOCOL', async () => {
   const check = (body: Uint8Array) => {
     const decode = () => decodeStreamFrame(Buffer.from(body));
     if (body.length < 8) expect(decode).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
     else expect(decode().items).toHaveLength(body.length - 8);
   };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 20 }), check));
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 20 }), check));
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
 import {
@@ -29,7 +29,7 @@ describe('frames between a leader and a non-host', () => {
     expect(decodeReads(encodeReads(3, reads).subarray(frameHeaderBytes))).toEqual(reads);
   });
 
-  it('never mix pieces of different outcomes, even if some are lost or duplicated', () => {
+  it('never mix pieces of different outcomes, even if some are lost or duplicated', async () => {
     const sent = [Buffer.alloc(600_000, 'first'), Buffer.alloc(600_000, 'other')];
     const pieces = sent.flatMap((outcomes, index) => piecesOf(index, outcomes));
     const joined = (arrived: readonly Piece[]) => {
@@ -37,15 +37,15 @@ describe('frames between a leader and a non-host', () => {
       return arrived.flatMap((piece) => joiner.add(piece) ?? []);
     };
     expect(joined(pieces).map(({ index }) => index)).toEqual([0, 1]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...pieces), { maxLength: 40, size: 'max' }), (arrived) =>
         joined(arrived).every(({ index, outcomes }) => sent[index]?.equals(outcomes)),
       ),
     );
   });
 
-  it('are decoded or refused with PROTOCOL, whatever their bytes', () => {
-    fc.assert(
+  it('are decoded or refused with PROTOCOL, whatever their bytes', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 40, size: 'max' }),
         fc.constantFrom(decodePiece, decodeReads),
@@ -61,7 +61,7 @@ describe('frames between a leader and a non-host', () => {
     );
   });
 
-  it('cannot make the leader write outside of the log, or fault it', () => {
+  it('cannot make the leader write outside of the log, or fault it', async () => {
     const id = native.machineCreate();
     const read = (chunk: Uint8Array) =>
       (native.machineRead(id, chunk, 1, true, 60_000) || Buffer.alloc(0)) as Buffer;
@@ -74,7 +74,7 @@ describe('frames between a leader and a non-host', () => {
     expect(read(writer.take()).toString()).toContain('only a read');
     writer.writeTransaction([['DEL', 'k']]);
     expect(read(writer.take()).toString()).toContain('only a read');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(chunk.length - 1), fc.nat(255), fc.nat(chunk.length), (at, byte, length) => {
         decodeOutcomes(read(chunk.with(at, byte).subarray(0, length)));
       }),

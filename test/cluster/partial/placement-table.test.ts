@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { firstPlacement, targetOf, withMove } from '../../../src/cluster/partial/placement-table.ts';
 import type { Member, Placed, PlacementTable } from '../../../src/raft/configuration.ts';
@@ -58,8 +58,8 @@ const placements = (membersMax: number, shardsMax: number) =>
     });
 
 describe('the placement table (H4)', () => {
-  it('is optimal among all possible tables', () => {
-    fc.assert(
+  it('is optimal among all possible tables', async () => {
+    await fc.assert(
       fc.property(placements(5, 3), (placed) => {
         const names = placed.members.filter(({ isLeaving }) => !isLeaving).map(({ name }) => name);
         const rows = subsets(names, Math.min(placed.copies ?? 0, names.length));
@@ -74,8 +74,8 @@ describe('the placement table (H4)', () => {
     );
   });
 
-  it('needs no further move after the planned ones, in any order', () => {
-    fc.assert(
+  it('needs no further move after the planned ones, in any order', async () => {
+    await fc.assert(
       fc.property(placements(12, 24), fc.boolean(), (placed, isReversed) => {
         const moves = isReversed ? plannedMoves(placed).toReversed() : plannedMoves(placed);
         const placement = moves.reduce(withMove, placed.placement ?? []);

@@ -1,5 +1,5 @@
 /** The leader evicts by the reads of all processes (rule D9). */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { OpenOptions } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { frameHeaderBytes } from '../../../dist/net/codec/frame.js';
@@ -119,7 +119,7 @@ test('the reads of a follower reach all peers without a log entry, and outlast t
   await expectHotKeysToSurvive(await cluster.a.withLock());
 });
 
-test('any frame of hints either decodes to what it encodes, or is a protocol error', () => {
+test('any frame of hints either decodes to what it encodes, or is a protocol error', async () => {
   const check = (body: Uint8Array) => {
     try {
       expect(encodeHints(0, decodeHints(body)).subarray(frameHeaderBytes)).toEqual(Buffer.from(body));
@@ -128,7 +128,7 @@ test('any frame of hints either decodes to what it encodes, or is a protocol err
     }
   };
   const bodies = fc.tuple(fc.nat(5), fc.uint8Array({ maxLength: 40, size: 'max' }));
-  fc.assert(
+  await fc.assert(
     fc.property(bodies, ([type, rest]) => check(Uint8Array.of(type, ...rest))),
     { numRuns: 1_000 },
   );

@@ -1,5 +1,5 @@
 /** Messages and changes across the peers of a cluster with two shards. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { decodeCounts } from '../../../dist/cluster/worker/subscriber-counts.js';
@@ -105,7 +105,7 @@ test('messages and changes continue when the leader stops', async () => {
   expect((await moved.next()).value?.message).toBe('here');
 });
 
-test('malformed numbers of subscribers are a protocol error', () => {
+test('malformed numbers of subscribers are a protocol error', async () => {
   const bytes = fc.array(fc.oneof({ arbitrary: fc.constant(0), weight: 4 }, fc.nat(4), fc.nat(255)), {
     maxLength: 60,
     size: 'max',
@@ -117,5 +117,5 @@ test('malformed numbers of subscribers are a protocol error', () => {
       expect(error).toMatchObject({ code: 'PROTOCOL' });
     }
   };
-  fc.assert(fc.property(bytes, check), { numRuns: 300 });
+  await fc.assert(fc.property(bytes, check), { numRuns: 300 });
 });

@@ -2,7 +2,7 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { RawClient } from '../../resp-server/raw-client.ts';
@@ -129,7 +129,7 @@ test('a damaged position causes no other error', async () => {
     fc.bigInt(0n, 2n ** 64n).map((n) => n.toString(16)),
   );
   await fc.assert(
-    fc.asyncProperty(fc.nat(parts.length - 1), damage, async (at, text) => {
+    fc.property(fc.nat(parts.length - 1), damage, async (at, text) => {
       const feed = await keyspace.changes('*', { after: parts.with(at, text).join('.') });
       const first = feed.next();
       setImmediate(() => feed.close());

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Acceptor, type AcceptorLimits, startsTls } from '../../../src/net/acceptor.ts';
 import { encodeFrame, FrameKind, frameHeaderBytes, noShard } from '../../../src/net/codec/frame.ts';
@@ -62,7 +62,8 @@ describe('an acceptor', WITHIN, () => {
 
   it('admits no random bytes', async () => {
     const { address, admitted } = await listen({ timeoutMs: 200 });
-    const inputs = fc.sample(fc.tuple(fc.nat(3), fc.uint8Array({ maxLength: 300, size: 'max' })), 100);
+    const input = fc.tuple(fc.nat(3), fc.uint8Array({ maxLength: 300, size: 'max' }));
+    const inputs = await fc.sample(input, { numRuns: 100 });
     const send = ([bytes, rest]: [number, Uint8Array]) =>
       closed(connect(address).end(Buffer.concat([TLS_START.subarray(0, bytes), rest])));
     await Promise.all(inputs.map(send));

@@ -2,7 +2,7 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 import { describe, expect, it } from 'vitest';
@@ -132,7 +132,7 @@ describe('files that OpenSSL accepts', WITHIN, () => {
 });
 
 it('keeps the previous content if a file is cut anywhere', WITHIN, async () => {
-  const cut = fc.asyncProperty(fc.constantFrom('cert', 'key', 'ca'), fc.nat(), async (name, at) => {
+  const cut = fc.property(fc.constantFrom('cert', 'key', 'ca'), fc.nat(), async (name, at) => {
     const source = checkPeerTls({ ...tls, [`${name}File`]: fileWith(pem[name]) }, true);
     const previous = await source?.load();
     fileWith(pem[name].slice(0, at % pem[name].trim().length));

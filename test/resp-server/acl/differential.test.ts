@@ -1,5 +1,5 @@
 /** Users and permissions, compared with real servers. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { expect, test } from 'vitest';
 import { CATALOG, type Description } from '../../../dist/resp-server/reference/catalog.js';
@@ -94,23 +94,19 @@ test.skipIf(!redisVersion()?.startsWith('7.0'))(
         known.includes(name) && subcommands.length === 0 && !['pubsub|help', 'wait'].includes(name),
     );
     expect(commands.length).toBeGreaterThan(300);
-    const property = fc.asyncProperty(
-      RULES,
-      fc.tuple(...commands.map(requestOf)),
-      async (rules, generated) => {
-        // Redis 7.0 lacks some arguments, and also checks a STORE that STOREDIST replaces.
-        const requests = [
-          ...TRICKY,
-          ...generated.filter(
-            (line) =>
-              !/ IF(EQ|NE|DEQ|DNE) |WITHSCORE$|^(replicaof|slaveof) .*CE$|^command getkeys\w* .$|STORE .* STOREDIST/.test(
-                line,
-              ),
-          ),
-        ];
-        expect(await verdicts(ours, rules, requests), rules).toEqual(await verdicts(theirs, rules, requests));
-      },
-    );
+    const property = fc.property(RULES, fc.tuple(...commands.map(requestOf)), async (rules, generated) => {
+      // Redis 7.0 lacks some arguments, and also checks a STORE that STOREDIST replaces.
+      const requests = [
+        ...TRICKY,
+        ...generated.filter(
+          (line) =>
+            !/ IF(EQ|NE|DEQ|DNE) |WITHSCORE$|^(replicaof|slaveof) .*CE$|^command getkeys\w* .$|STORE .* STOREDIST/.test(
+              line,
+            ),
+        ),
+      ];
+      expect(await verdicts(ours, rules, requests), rules).toEqual(await verdicts(theirs, rules, requests));
+    });
     await fc.assert(property, { numRuns: 100, endOnFailure: true });
   },
   120_000,
@@ -137,7 +133,7 @@ test.skipIf(redisVersion('valkey-server') === undefined)(
   },
 );
 
-test('any rules are refused, or survive their description', () => {
+test('any rules are refused, or survive their description', async () => {
   const noise = joined(
     pick('~ %R~ % & + - +get| +@ ( (~ (& > < # ! on reset'),
     fc.string({ unit: fc.constantFrom(...'a*|() \n\0ß\xa0'), maxLength: 3 }),
@@ -152,5 +148,5 @@ test('any rules are refused, or survive their description', () => {
     }
     expect(withRules(newUser('u', user.id), wordsOf(describeUser(user)).slice(2))).toEqual(user);
   });
-  fc.assert(property, { numRuns: 2_000 });
+  await fc.assert(property, { numRuns: 2_000 });
 });

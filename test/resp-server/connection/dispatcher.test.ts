@@ -94,7 +94,7 @@ describe('requests take effect in their order', () => {
   test('a read of all keys waits for writes', async () => {
     const { executor, ask } = connection();
     executor.leased = true;
-    ask('SET k v');
+    void ask('SET k v');
     expect(ask('DBSIZE')).toBeUndefined();
     await executor.answer();
     expect(ask('DBSIZE')).toBe('+at once\r\n');
@@ -118,7 +118,7 @@ describe('requests take effect in their order', () => {
     await executor.answer();
     expect(await reply).toBe('+later\r\n');
     expect(ask('EXEC')).toBeInstanceOf(Promise);
-    for (const line of ['MULTI', 'GET k']) ask(line);
+    for (const line of ['MULTI', 'GET k']) void ask(line);
     expect(ask('EXEC')).toBeInstanceOf(Promise);
     expect(executor.started.slice(1)).toEqual(['transaction of 2: write', 'transaction of 1: log']);
   });
@@ -136,7 +136,7 @@ describe('requests take effect in their order', () => {
 
   test('what is about the connection waits for nothing', () => {
     const { ask } = connection();
-    ask('SET k v');
+    void ask('SET k v');
     expect(ask('PING')).toBe('+PONG\r\n');
     expect(ask('MULTI')).toBe('+OK\r\n');
   });

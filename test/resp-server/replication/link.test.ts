@@ -3,7 +3,7 @@ import { execFile, spawn } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Keyspace, open } from 'holdfast';
 import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
 import { loadFile } from '../../../dist/rdb/index.js';
@@ -199,7 +199,7 @@ anyTest('random handshakes leave no attached replica', { timeout: 60_000 }, asyn
     fc.constantFrom(['SYNC'], ['MULTI']),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(command), async (commands) => {
+    fc.property(fc.array(command), async (commands) => {
       using client = await RawClient.connect(store.respAddress);
       client.socket.end(commands.map((argv) => request(...argv)).join(''));
       await client.rest();

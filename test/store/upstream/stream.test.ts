@@ -1,5 +1,5 @@
 /** The decoder of the replication stream, and the writer of its batches. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HoldfastError, Keyspace } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
 import { array, bulk } from '../../../dist/resp/codec/encode.js';
@@ -29,12 +29,12 @@ function decode(text: string, pieceBytes = text.length) {
   return { requests, ...decoder.position };
 }
 
-test('the result of any input does not depend on its pieces', () => {
+test('the result of any input does not depend on its pieces', async () => {
   const command = fc.array(fc.constantFrom(...WORDS)).map(encode);
   const input = fc
     .array(fc.oneof({ arbitrary: command, weight: 9 }, fc.string()))
     .map((parts) => parts.join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(input, fc.integer({ min: 1, max: 30 }), (text, bytes) => {
       expect(decode(text, bytes)).toEqual(decode(text));
     }),

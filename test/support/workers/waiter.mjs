@@ -23,14 +23,14 @@ async function take() {
 
 /** Waits, and never gets to know: its loop stands still. */
 function sleepAfterEntering() {
-  keyspace.blpop(keys);
+  void keyspace.blpop(keys);
   parentPort.postMessage('entered');
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
 }
 
 /** Waits until it is ended. */
 function wait() {
-  keyspace.blpop(keys);
+  void keyspace.blpop(keys);
   parentPort.postMessage('entered');
   return new Promise(() => {});
 }

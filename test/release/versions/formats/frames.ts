@@ -1,5 +1,5 @@
 /** Samples of the binary frames. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeStreamFrame } from '../../../../dist/cluster/partial/events/event-stream.js';
 import * as nonHost from '../../../../dist/cluster/partial/worker/non-host-frames.js';
 import * as saves from '../../../../dist/cluster/partial/worker/save-frames.js';
@@ -26,7 +26,7 @@ type Kind = keyof typeof FrameKind;
 export type FrameSample = readonly [kind: Kind, meaning: object, hex: string];
 
 interface Codec {
-  samples(kind: FrameKind): Buffer[];
+  samples(kind: FrameKind): Buffer[] | Promise<Buffer[]>;
   /** If a decoder's property is renamed, map it to its recorded name here. */
   decode(body: Buffer): unknown;
 }
@@ -37,17 +37,17 @@ const requests = Buffer.from('\x15\0\0\0*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n');
 const batch = encodeBatch({ session: 2, firstSeq: 4, lowestUnacked: 3, count: 1 }, [requests]);
 
 const draw = <T>(values: fc.Arbitrary<T>, numRuns: number) =>
-  fc.sample(values, { seed: 1, numRuns, unbiased: true });
-const collected = <T>(values: fc.Arbitrary<T>) =>
-  draw(values, 2).map((one, shard) => ({ shard, message: one }));
+  fc.sample(values, { seed: 1, numRuns, plugins: [fc.unbiased()] });
+const collected = async <T>(values: fc.Arbitrary<T>) =>
+  (await draw(values, 2)).map((one, shard) => ({ shard, message: one }));
 const variantsOf = (table: Parameters<typeof tableOf>[0]) => tableOf(table).map(([name]) => name as never);
 const withBody = (hex: string) => (kind: FrameKind) => [
   encodeFrame(kind, SHARD, Buffer.from(hex.replaceAll(' ', ''), 'hex')),
 ];
 
 /** Returns each type of message, with each of its flags set in turn so that swapped flags are noticed. */
-function raftMessages(): FullMessage[] {
-  const drawn = draw(message, 500).filter((one) => one.type !== 'append' || one.entries.length > 0);
+async function raftMessages(): Promise<FullMessage[]> {
+  const drawn = (await draw(message, 500)).filter((one) => one.type !== 'append' || one.entries.length > 0);
   return variantsOf('message').flatMap((type) => {
     const one = drawn.find((candidate) => candidate.type === type);
     if (one === undefined) throw new Error(`test/net/messages.ts generates no message of the type ${type}`);
@@ -77,15 +77,15 @@ const CODECS: Partial<Record<Kind, Codec>> = {
   auth: EMPTY,
   ping: EMPTY,
   heartbeats: {
-    samples: () => [messages.encodeHeartbeats(collected(heartbeat))],
+    samples: async () => [messages.encodeHeartbeats(await collected(heartbeat))],
     decode: messages.decodeHeartbeats,
   },
   heartbeatReplies: {
-    samples: () => [messages.encodeHeartbeatReplies(collected(heartbeatReply))],
+    samples: async () => [messages.encodeHeartbeatReplies(await collected(heartbeatReply))],
     decode: messages.decodeHeartbeatReplies,
   },
   message: {
-    samples: () => raftMessages().map((one) => encodeFullMessage(SHARD, one)),
+    samples: async () => (await raftMessages()).map((one) => encodeFullMessage(SHARD, one)),
     decode: decodeChecked,
   },
   propose: PROPOSAL,
@@ -168,10 +168,13 @@ export function meaningOf(kind: Kind, hex: string): object {
   return JSON.parse(JSON.stringify({ ...frame, body: CODECS[kind]?.decode(frame.body) }, bytesAsHex));
 }
 
-export function recordFrames(): FrameSample[] {
-  return (Object.entries(CODECS) as [Kind, Codec][]).flatMap(([kind, { samples }]) =>
-    samples(FrameKind[kind])
-      .map((frame) => frame.toString('hex'))
-      .map((hex) => [kind, meaningOf(kind, hex), hex] as const),
-  );
+export async function recordFrames(): Promise<FrameSample[]> {
+  const recorded: FrameSample[] = [];
+  for (const [kind, { samples }] of Object.entries(CODECS) as [Kind, Codec][]) {
+    for (const frame of await samples(FrameKind[kind])) {
+      const hex = frame.toString('hex');
+      recorded.push([kind, meaningOf(kind, hex), hex]);
+    }
+  }
+  return recorded;
 }

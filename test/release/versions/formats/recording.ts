@@ -61,7 +61,7 @@ export async function record(): Promise<Recording> {
     names: sorted(recordNames()),
     fields: sorted([...types].flatMap(([format, type]) => linesOf(format, type))),
     json: recordJson(types),
-    frames: recordFrames(),
+    frames: await recordFrames(),
     samples: await recordSamples(),
     files: Object.fromEntries(files.sort()),
     contents,
