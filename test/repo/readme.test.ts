@@ -70,7 +70,7 @@ function run(text: string, folderName: string, peer: string): Run {
     };
     child.stdout?.on('data', hear);
     child.stderr?.on('data', hear);
-    ended.then(() => reject(new Error(`the program ended early:\n${output}`)));
+    void ended.then(() => reject(new Error(`the program ended early:\n${output}`)));
   });
   return { child, done, ended, output: () => output };
 }

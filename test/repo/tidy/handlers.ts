@@ -1,5 +1,5 @@
 /** The rule that no error handler hides a bug. See `src/base/bugs.ts`. */
-import { parseAst } from 'vitest/node';
+import { parseAst } from 'rolldown/parseAst';
 import type { SourceFile } from './tree.ts';
 
 /** A node of an ESTree syntax tree. */

@@ -37,7 +37,7 @@ const requests = Buffer.from('\x15\0\0\0*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n');
 const batch = encodeBatch({ session: 2, firstSeq: 4, lowestUnacked: 3, count: 1 }, [requests]);
 
 const draw = <T>(values: fc.Arbitrary<T>, numRuns: number) =>
-  fc.sample(values, { seed: 1, numRuns, plugins: [fc.unbiased()] });
+  fc.sample<T>(values, { seed: 1, numRuns, plugins: [fc.unbiased()] });
 const collected = async <T>(values: fc.Arbitrary<T>) =>
   (await draw(values, 2)).map((one, shard) => ({ shard, message: one }));
 const variantsOf = (table: Parameters<typeof tableOf>[0]) => tableOf(table).map(([name]) => name as never);
