@@ -45,7 +45,5 @@ const programs = new Map<string, Promise<URL>>();
  */
 export function compiled(script: URL, scratch: string, entry = OWN_BUILD): Promise<URL> {
   const key = `${script.href}\n${scratch}\n${entry}`;
-  const program = programs.get(key) ?? compile(script, scratch, entry);
-  programs.set(key, program);
-  return program;
+  return programs.getOrInsertComputed(key, () => compile(script, scratch, entry));
 }

@@ -76,10 +76,7 @@ class Findings {
 
 /** Resolves when the process has finished reporting, with the reason if it failed. */
 function watch(child: ChildProcess, findings: Findings, options: RunOptions): Promise<string | undefined> {
-  let resolve = (_failure: string | undefined): void => {};
-  const promise = new Promise<string | undefined>((settle) => {
-    resolve = settle;
-  });
+  const { promise, resolve } = Promise.withResolvers<string | undefined>();
   const timers: NodeJS.Timeout[] = [];
   let [output, isAborted] = ['', false];
   let failure: string | undefined;

@@ -40,7 +40,5 @@ export function describeQuantity(quantity: Quantity): string {
 
 /** Returns the rows of each group, in the order in which the groups first occur. Rows without one are in ''. */
 export function byGroup<Row extends { readonly group?: string }>(rows: readonly Row[]): Map<string, Row[]> {
-  const groups = new Map<string, Row[]>();
-  for (const row of rows) groups.set(row.group ?? '', [...(groups.get(row.group ?? '') ?? []), row]);
-  return groups;
+  return Map.groupBy(rows, ({ group = '' }) => group);
 }

@@ -137,7 +137,7 @@ class Examination {
     for (const [key, members] of this.#trace.boards) {
       for (const [member, score] of members) {
         const name = `${key} ${member}`;
-        const { min, max } = bounds.get(name) ?? { min: 0, max: 0 };
+        const { min, max } = bounds.getOrInsert(name, { min: 0, max: 0 });
         bounds.delete(name);
         if (score < min)
           this.#find('lost', Math.ceil((min - score) / POINTS), `${name} has score ${score} < ${min}`);
@@ -154,10 +154,9 @@ class Examination {
       const write = planWrite(writer, sequence, this.#keys);
       if (write.kind !== 'score') continue;
       const name = `${write.key} ${write.member}`;
-      const sum = bounds.get(name) ?? { min: 0, max: 0 };
+      const sum = bounds.getOrInsert(name, { min: 0, max: 0 });
       sum.min += ALLOWED[outcome].min * POINTS;
       sum.max += ALLOWED[outcome].max * POINTS;
-      bounds.set(name, sum);
     }
     return bounds;
   }

@@ -101,11 +101,10 @@ export class Ledger {
   }
 
   #account(writer: string): Account {
-    let account = this.#accounts.get(writer);
-    if (account === undefined) {
-      account = { issued: 0, acknowledged: new Map(), refused: new Set() };
-      this.#accounts.set(writer, account);
-    }
-    return account;
+    return this.#accounts.getOrInsertComputed(writer, () => ({
+      issued: 0,
+      acknowledged: new Map(),
+      refused: new Set(),
+    }));
   }
 }

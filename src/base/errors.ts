@@ -3,7 +3,6 @@
  * correct program is a `HoldfastError` with a stable `code`. A broken invariant faults the store (`FAULTED`),
  * which ends the process unless the application handles the fault.
  */
-import { types } from 'node:util';
 import { isBug } from './bugs.ts';
 import { codeOf, isError, messageOf } from './kinds.ts';
 
@@ -131,7 +130,7 @@ export class HoldfastError extends Error {
   static override [Symbol.hasInstance](value: unknown): boolean {
     // biome-ignore lint/complexity/noThisInStatic: subclasses inherit this function.
     if (this !== HoldfastError) return Function.prototype[Symbol.hasInstance].call(this, value);
-    return types.isNativeError(value) && value.name === 'HoldfastError';
+    return Error.isError(value) && value.name === 'HoldfastError';
   }
 
   override readonly name = 'HoldfastError';

@@ -3,11 +3,11 @@
  * file in Jest, has its own `Error`, `Map` and `Date`: `instanceof` returns false for them. `node:util/types`
  * has the other checks.
  */
-import { isNativeError, isUint8Array } from 'node:util/types';
+import { isUint8Array } from 'node:util/types';
 
 /** Whether the value is an error of any realm. */
 export function isError(value: unknown): value is Error {
-  return isNativeError(value) || value instanceof Error;
+  return Error.isError(value) || value instanceof Error;
 }
 
 /** The error's message; the text of a value that is no error. */

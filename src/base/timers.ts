@@ -90,7 +90,7 @@ export const performance = {
 
 const { nodeTiming, eventLoopUtilization } = nodePerformance;
 
-/** Returns the turns of this thread's event loop, and the time in which it was not idle. Node.js 22.0 to 22.7 count no turns. */
+/** Returns the turns of this thread's event loop, and the time in which it was not idle. Bun counts no turns. */
 export function eventLoopUsage(): { turns: number; busyMs: number } {
   return { turns: nodeTiming.uvMetricsInfo?.loopCount ?? 0, busyMs: eventLoopUtilization().active };
 }

@@ -37,20 +37,12 @@ export interface Deferred<T = void> {
   reject(error: unknown): void;
 }
 
-/**
- * Returns a pending promise, as `Promise.withResolvers`, which Node.js 20 lacks. Its rejection counts as handled, because a
- * store can close while nobody waits for it.
- */
+/** Like `Promise.withResolvers`, but a rejection counts as handled, because a store can close while nobody waits for it. */
 export function deferred<T = void>(): Deferred<T> {
-  let resolve: Deferred<T>['resolve'] = ignore;
-  let reject: Deferred<T>['reject'] = ignore;
-  const promise = new Promise<T>((yes, no) => {
-    resolve = yes;
-    reject = no;
-  });
+  const result = Promise.withResolvers<T>();
   // Catch-all: whoever awaits `promise` still gets the error.
-  promise.catch(ignore);
-  return { promise, resolve, reject };
+  result.promise.catch(ignore);
+  return result;
 }
 
 /** Options of {@link within}. */

@@ -25,8 +25,7 @@ export function parseLocation(archive: string | URL): string {
   const text = typeof archive === 'string' ? archive : archive.href;
   const scheme = SCHEME.exec(text.trim())?.[1]?.toLowerCase();
   if (scheme === undefined && text.trim() !== '' && !text.includes('\0')) return resolve(text);
-  if (scheme === 'file' && URL.canParse(text) && new URL(text).host === '')
-    return resolve(fileURLToPath(text));
+  if (scheme === 'file' && URL.parse(text)?.host === '') return resolve(fileURLToPath(text));
   // A `URL` has percent-encoded its path, but must name the same archive as the string that it was made from.
   const location = bucketOf(typeof archive === 'string' ? archive : unescapeUrl(text));
   if (location !== undefined) return `s3://${location.bucket}/${location.prefix}`.slice(0, -1);

@@ -89,9 +89,9 @@ export class Grants {
   #debugOnce(id: MemberId, decision: string, reason: string): void {
     const { debug } = this.#core;
     if (debug === undefined) return;
-    const printed = this.#printed.get(id) ?? new Set();
+    const printed = this.#printed.getOrInsertComputed(id, () => new Set());
     if (printed.has(reason)) return;
-    this.#printed.set(id, printed.add(reason));
+    printed.add(reason);
     debug(`${decision} ${this.#core.nameOf(id)}: ${reason}`);
   }
 

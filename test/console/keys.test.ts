@@ -338,8 +338,7 @@ test('a scan reports progress, and lets the event loop turn', async () => {
   await using store = await open();
   await store.call('MSET', ...range(50_000).flatMap((at) => [`key:${at}:name`, 'v']));
   const client = await consoleOf(store);
-  const lines = [];
-  for await (const line of await client.stream('tree', { db: 0, prefix: 'key:' })) lines.push(line);
+  const lines = await Array.fromAsync(await client.stream('tree', { db: 0, prefix: 'key:' }));
   // The first line follows the first slice. If that had read all keys, it would report 1.
   expect(lines[0]).toEqual({ type: 'progress', done: expect.toSatisfy((done) => done > 0 && done < 1) });
   expect(lines.at(-1)).toMatchObject({ count: 50_000, folders: { length: 500 } });

@@ -67,8 +67,7 @@ export class Client {
   }
 
   async command(line: string, db = 0, terminal = 'first'): Promise<CommandLine> {
-    const lines = [];
-    for await (const reply of await this.stream('command', { terminal, db, line })) lines.push(reply);
+    const lines = await Array.fromAsync(await this.stream('command', { terminal, db, line }));
     return lines[0] as CommandLine;
   }
 

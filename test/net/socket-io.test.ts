@@ -100,7 +100,7 @@ describe.each<[string, PeerCredentials]>([
     }
   });
 
-  // TLS reports a read error without a buffer. With `onread`, that made Node.js 16 abort (nodejs/node#31823).
+  // TLS reports a read error without a buffer. With `onread`, that must not abort the process (nodejs/node#31823).
   test.each(['reads', 'writes'])('a reset closes an end that %s', async (action) => {
     const { ends, relay } = await connected(credentials);
     for (const socket of relay) socket.resetAndDestroy();

@@ -187,7 +187,7 @@ describe('the package', () => {
 
   test('is loaded by require()', () => {
     const script = inspect.replace('await_or_require', "require('holdfast')");
-    const flags = ['--disable-warning=ExperimentalWarning', '--input-type=commonjs', '-e', script];
+    const flags = ['--input-type=commonjs', '-e', script];
     expect(execFileSync(process.execPath, flags, { cwd: root, encoding: 'utf8' })).toBe('v');
   });
 

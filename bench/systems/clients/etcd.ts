@@ -27,9 +27,7 @@ export function connectToMember({ url, needs }: EtcdConnection): Client {
   // Keys with the same time to live share a lease, because a lease for each key would double the writes.
   const leases = new Map<number, Promise<string>>();
   const leaseOf = (TTL: number): Promise<string> => {
-    const lease = leases.get(TTL) ?? etcd.leaseClient.leaseGrant({ TTL }).then(({ ID }) => ID);
-    leases.set(TTL, lease);
-    return lease;
+    return leases.getOrInsertComputed(TTL, () => etcd.leaseClient.leaseGrant({ TTL }).then(({ ID }) => ID));
   };
   const put = ([key, value]: Entry) => ({ key: Buffer.from(key), value: Buffer.from(value) });
   const setMany = (entries: readonly Entry[]) =>

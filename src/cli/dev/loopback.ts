@@ -35,7 +35,7 @@ export async function isTaken(port: number, host: string | undefined): Promise<b
 
 /**
  * Passes connections to `[::1]:port` on to `127.0.0.1:port`. Many systems resolve `localhost` to `::1` first, and some
- * clients try no second address, such as those on Node.js 18. Returns a function that ends all connections.
+ * clients try no second address. Returns a function that ends all connections.
  */
 export async function forwardIpv6(port: number): Promise<() => void> {
   const sockets = new Set<Socket>();

@@ -34,10 +34,10 @@ export function loadOnOtherShards(
     // A patient connection cannot rely on another caller's load, which may still time out.
     const load = `${createHash('sha1').update(source).digest('hex')} ${isPatient}`;
     for (const [shard, client] of clients.entries()) {
-      const sent = sentTo.get(client) ?? new Set();
+      const sent = sentTo.getOrInsertComputed(client, () => new Set());
       if (shard === route || sent.has(load)) continue;
       if (sent.size >= REMEMBERED_MAX) sent.clear();
-      sentTo.set(client, sent.add(load));
+      sent.add(load);
       const loaded = client.request(['HOLDFAST.CACHE', source], () => null, undefined, isPatient);
       loaded.catch((error) => {
         logBug(error);

@@ -264,8 +264,7 @@ export class ShardHistory {
     const known = this.#listed.get(number);
     if (known !== undefined) return known;
     const place = { timeline: number, shard: this.shard };
-    const reading = this.#timelines.get(number) ?? this.#objects.findTimeline(number);
-    this.#timelines.set(number, reading);
+    const reading = this.#timelines.getOrInsertComputed(number, () => this.#objects.findTimeline(number));
     const [timeline, listing] = await Promise.all([
       reading,
       this.#objects.storage.list(folders.snapshots(place)),
@@ -346,12 +345,7 @@ export class ShardHistory {
     const place = { timeline: listed.timeline.number, shard: this.shard };
     const listing = await this.#objects.storage.list(folders.log(place), names.beforeLog(place, from));
     listed.logs = logsIn(listing, place);
-    const logsByEnd = new Map<string, LogObject[]>();
-    for (const log of listed.logs) {
-      const key = keyOf(log.end);
-      logsByEnd.set(key, [...(logsByEnd.get(key) ?? []), log]);
-    }
-    listed.logsByEnd = logsByEnd;
+    listed.logsByEnd = Map.groupBy(listed.logs, ({ end }) => keyOf(end));
     listed.logsFrom = from;
   }
 }

@@ -242,9 +242,11 @@ export class BootstrapCheck implements RollCallArchive {
 
   #floorOf(shard: ShardId, last: EntryId): Floor {
     const key = `${shard}/${last.index === 0}`;
-    const floor = this.#floors.get(key) ?? { task: this.#newTask(), askedAtMs: NEVER, atMs: NEVER };
-    this.#floors.set(key, floor);
-    return floor;
+    return this.#floors.getOrInsertComputed(key, () => ({
+      task: this.#newTask(),
+      askedAtMs: NEVER,
+      atMs: NEVER,
+    }));
   }
 
   async #refresh(floor: Floor, shard: ShardId, isEmpty: boolean): Promise<void> {

@@ -89,9 +89,7 @@ function examplesOf(requests: readonly Buffer[]): string[] {
   for (const request of requests) {
     const argv = decodeArguments(request);
     const name = nameOf(argv);
-    const found = byName.get(name) ?? { argv, count: 0 };
-    found.count++;
-    byName.set(name, found);
+    byName.getOrInsert(name, { argv, count: 0 }).count++;
   }
   const rarest = [...byName.values()].sort((a, b) => a.count - b.count).slice(0, EXAMPLES_MAX);
   return rarest.map(({ argv }) => textOf(argv));

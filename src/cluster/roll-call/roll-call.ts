@@ -309,7 +309,7 @@ export class RollCall {
     const { connected } = network;
     const stated = new Map([[list.ownAddress, [self]]]);
     for (const { id, address } of connected.values())
-      if (address !== '') stated.set(address, [...(stated.get(address) ?? []), id]);
+      if (address !== '') stated.getOrInsert(address, []).push(id);
     return (address) => {
       const found = list.processAt(address)?.id ?? 0;
       return [...(stated.get(address) ?? []), ...(found === self || connected.has(found) ? [found] : [])];

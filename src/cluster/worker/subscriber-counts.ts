@@ -210,11 +210,10 @@ export class SubscriberCounts {
   }
 
   #newView({ peer, views }: Remote, id: ProcessId, isDirect: boolean): View {
-    const process = this.#processes.get(id) ?? { id, views: [], isLost: false };
+    const process = this.#processes.getOrInsert(id, { id, views: [], isLost: false });
     const direct = isDirect ? peer : undefined;
     const view: View = { process, counts: new Map(), direct, isComplete: false, returns: false };
     process.views = [...process.views, view];
-    this.#processes.set(id, process);
     views.set(id, view);
     return view;
   }
@@ -332,9 +331,8 @@ function firstFrameOf(pending: Iterable<Name>): Name[] {
 }
 
 function enqueue({ unsent }: Remote, id: ProcessId, names: Iterable<Name>): void {
-  const pending = unsent.get(id) ?? new Set();
+  const pending = unsent.getOrInsertComputed(id, () => new Set());
   for (const name of names) pending.add(name);
-  unsent.set(id, pending);
 }
 
 const isAuthoritative = ({ direct, isComplete }: View): boolean => direct !== undefined && isComplete;

@@ -423,8 +423,7 @@ export class BlockedClients {
   #add(client: AnyBlockedClient, keys: readonly string[]): void {
     this.#clients.add(client);
     for (const key of keys) {
-      const clients = this.#byKey.get(key) ?? new Set();
-      this.#byKey.set(key, clients.add(client));
+      this.#byKey.getOrInsertComputed(key, () => new Set()).add(client);
       this.#keyBytesMax = Math.max(this.#keyBytesMax, key.length);
     }
   }

@@ -122,8 +122,7 @@ export class Survey {
       this.#remotes.delete(address);
     }
     const replies = others.map(({ address }) => {
-      const remote = this.#remotes.get(address) ?? new Remote();
-      this.#remotes.set(address, remote);
+      const remote = this.#remotes.getOrInsertComputed(address, () => new Remote());
       return remote.ask(address, cluster);
     });
     // The action `stop` only reads the reports of the leaders. It reserves nothing, and it asks no other process.

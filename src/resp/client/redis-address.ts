@@ -34,8 +34,8 @@ export function isRedisAddress(text: string): boolean {
  * @throws TypeError with the reason. The message never contains the address, which can include a password.
  */
 export function parseRedisAddress(text: string, tls?: ConnectionOptions): RedisAddress {
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url === undefined || !isRedisAddress(text))
+  const url = URL.parse(text);
+  if (url === null || !isRedisAddress(text))
     throw new TypeError('the address is not redis://[user:password@]host[:port][/database]');
   const host = url.hostname.replace(/^\[|\]$/g, '');
   if (host === '') throw new TypeError('the address has no host');

@@ -34,8 +34,9 @@ export function formatPrometheus(metrics: StoreMetrics | readonly StoreMetrics[]
     addStore(store, (suffix, help, value, labels) => {
       if (value === undefined) return;
       const name = `holdfast_${suffix}`;
-      const lines = families.get(name) ?? [`# HELP ${name} ${help}\n# TYPE ${name} ${typeOf(name, value)}\n`];
-      families.set(name, lines);
+      const lines = families.getOrInsertComputed(name, () => [
+        `# HELP ${name} ${help}\n# TYPE ${name} ${typeOf(name, value)}\n`,
+      ]);
       lines.push(seriesOf(name, value, labelText({ peer: store.name, ...ofProcess, ...labels })));
     });
   }

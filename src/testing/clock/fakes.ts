@@ -26,12 +26,11 @@ const builtIns = new WeakMap<Now, boolean>();
 export function isBuiltIn(date: DateConstructor): boolean {
   const now = nowOf(date);
   if (now === undefined) return false;
-  let result = builtIns.get(now);
-  if (result === undefined) {
-    result = /^function now\(\) \{\s*\[native code\]/.test(Function.prototype.toString.call(now));
-    builtIns.set(now, result);
-  }
-  return result;
+  return builtIns.getOrInsertComputed(now, isNativeNow);
+}
+
+function isNativeNow(now: object): boolean {
+  return /^function now\(\) \{\s*\[native code\]/.test(Function.prototype.toString.call(now));
 }
 
 /**

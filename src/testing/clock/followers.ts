@@ -24,9 +24,7 @@ export class Followers {
 
   /** Returns the one instance of `global`. */
   static of(global: TestGlobal): Followers {
-    const followers = instances.get(global) ?? new Followers(global);
-    instances.set(global, followers);
-    return followers;
+    return instances.getOrInsertComputed(global, () => new Followers(global));
   }
 
   /** The number of calls of all keyspaces on this thread. */

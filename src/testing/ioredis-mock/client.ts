@@ -118,9 +118,7 @@ export function createMock(): RedisMock {
   const servers = new Map<string, MockServer>();
   const serverOf = ({ host, port, path }: RedisOptions): MockServer => {
     const address = path || JSON.stringify([host, String(port)]);
-    const server = servers.get(address) ?? new MockServer();
-    servers.set(address, server);
-    return server;
+    return servers.getOrInsertComputed(address, () => new MockServer());
   };
   const Client = clientClass(serverOf);
   // A pipeline of ioredis asks for slots if the class of its client has the name `Cluster`.

@@ -93,9 +93,8 @@ export function removeRoute(route: Route): boolean {
   const { routes, closed } = network();
   if (!routes.includes(route)) return false;
   routes.splice(routes.indexOf(route), 1);
-  const former = closed.get(route.global) ?? { realm: route.realm, patterns: [] };
+  const former = closed.getOrInsert(route.global, { realm: route.realm, patterns: [] });
   former.patterns.push(...route.patterns());
-  closed.set(route.global, former);
   return true;
 }
 

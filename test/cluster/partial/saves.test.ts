@@ -47,11 +47,7 @@ async function fill(store: Store): Promise<void> {
 const valuesOf = (client: { get(key: string): Promise<unknown> }) =>
   Promise.all(KEYS.map((key) => client.get(key)));
 
-async function differences(before: string, after: string): Promise<unknown[]> {
-  const found = [];
-  for await (const difference of diffRdb(before, after)) found.push(difference);
-  return found;
-}
+const differences = (before: string, after: string) => Array.fromAsync(diffRdb(before, after));
 
 describe('saving with partial replication, during failures and moves', { timeout: 120_000 }, () => {
   it('rejects if the process cannot store a shard that it does not host, and works again later', async () => {

@@ -47,10 +47,7 @@ afterEach(async () => {
 
 /** A gate that work waits at. */
 const gate = () => {
-  let open: () => void = () => {};
-  const passed = new Promise<void>((resolve) => {
-    open = resolve;
-  });
+  const { promise: passed, resolve: open } = Promise.withResolvers<void>();
   return { passed, open };
 };
 

@@ -44,12 +44,8 @@ async function onRedis(): Promise<Deployment> {
 
 /** A computation that the test ends. `started` resolves to the signal that it has received. */
 function pending() {
-  let start = (_: AbortSignal): void => {};
-  const ends = { resolve: (_: unknown): void => {}, reject: (_: Error): void => {} };
-  const started = new Promise<AbortSignal>((resolve) => {
-    start = resolve;
-  });
-  const result = new Promise((resolve, reject) => Object.assign(ends, { resolve, reject }));
+  const { promise: started, resolve: start } = Promise.withResolvers<AbortSignal>();
+  const { promise: result, ...ends } = Promise.withResolvers<unknown>();
   const compute = vi.fn((signal: AbortSignal) => {
     start(signal);
     return result;

@@ -46,10 +46,7 @@ function setUp(...replies: readonly Dispatched[]) {
 }
 
 function later() {
-  let answer = (_: Encoded): void => {};
-  const reply = new Promise<Encoded>((resolve) => {
-    answer = resolve;
-  });
+  const { promise: reply, resolve: answer } = Promise.withResolvers<Encoded>();
   return { reply, answer };
 }
 

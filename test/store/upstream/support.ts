@@ -25,9 +25,7 @@ export async function startPrimary(flags: readonly string[] = [], program = 'red
       const [theirs, ours] = [join(dir.path, 'dump.rdb'), join(dir.path, 'store.rdb')];
       await store.dbsize();
       await Promise.all([client.save(), store.save(ours, { version: 12 })]);
-      const found = [];
-      for await (const difference of diffRdb(theirs, ours, { strings: true })) found.push(difference);
-      return found;
+      return Array.fromAsync(diffRdb(theirs, ours, { strings: true }));
     },
     async [Symbol.asyncDispose]() {
       client.disconnect();

@@ -210,8 +210,7 @@ describe('shards', () => {
     await Promise.all(names.map((name) => a.set(name, '1')));
     expect(await b.dbsize()).toBe(300);
     expect((await b.keys('*')).sort()).toEqual([...names].sort());
-    const scanned: string[] = [];
-    for await (const key of b.scanIterator()) scanned.push(key);
+    const scanned = await Array.fromAsync(b.scanIterator());
     expect(new Set(scanned)).toEqual(new Set(names));
     await b.flushall();
     expect(await a.dbsize()).toBe(0);

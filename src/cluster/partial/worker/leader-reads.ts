@@ -129,9 +129,8 @@ export class LeaderReads {
     for (const { id, index } of replies) this.#barriers.onReply(id, index);
     for (const reads of this.#unconfirmed.splice(0, this.#barriers.takePassed(machine.applied))) {
       if (reads.isEmpty || this.#newest.get(reads.from)?.round !== reads.round) continue;
-      const queue = this.#confirmed.get(reads.from) ?? [];
+      const queue = this.#confirmed.getOrInsert(reads.from, []);
       if (!queue.at(-1)?.join(reads)) queue.push(reads);
-      this.#confirmed.set(reads.from, queue);
     }
     // If the Raft core rejected the barrier, retry on the next tick. An immediate retry would be rejected again.
     const id = replies.some(({ index }) => index < 0) ? undefined : this.#barriers.nextRequest();

@@ -504,8 +504,7 @@ export class PartialModeShard extends ShardHooks {
   }
 
   #piece(from: MemberId, body: Buffer): void {
-    const pieces = this.#pieces.get(from) ?? new Pieces();
-    this.#pieces.set(from, pieces);
+    const pieces = this.#pieces.getOrInsertComputed(from, () => new Pieces());
     const sent = pieces.add(decodePiece(body));
     if (sent?.isRead) this.#ownReads.received(sent);
     else if (sent !== undefined) {

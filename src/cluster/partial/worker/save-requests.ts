@@ -163,9 +163,11 @@ export class SaveRequests {
   }
 
   #begin(from: MemberId, id: number): Served {
-    const served = this.#served.get(id) ?? { from, save: new LeaderSave(this.#deps), cancelTimer: () => {} };
-    this.#served.set(id, served);
-    return served;
+    return this.#served.getOrInsertComputed(id, () => ({
+      from,
+      save: new LeaderSave(this.#deps),
+      cancelTimer: () => {},
+    }));
   }
 
   #prepare(id: number, save: LeaderSave): SaveReply {
