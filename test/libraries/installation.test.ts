@@ -16,6 +16,8 @@ import { ROOT, typeErrorsOf } from '../support/markdown.ts';
 const TIMEOUT_MS = 300_000;
 const NPM_INSTALL = ['install', '--no-audit', '--prefer-offline'];
 const installed = (name: string) => join(import.meta.dirname, 'node_modules', '.bin', name);
+/** `.bin/pnpm` is a placeholder for the binary, which pnpm's install script would put there. */
+const PNPM = join(import.meta.dirname, 'node_modules/pnpm/bin/pnpm.mjs');
 
 /** A store with a log also needs the files of the worker threads. */
 const PROGRAM = `
@@ -62,7 +64,7 @@ function packagesIn(project: string): string[] {
 for (const [name, manager, args] of variants(
   [
     ['npm', 'npm', NPM_INSTALL],
-    ['pnpm', installed('pnpm'), ['add', '--store-dir=store']],
+    ['pnpm', process.execPath, [PNPM, 'add', '--store-dir=store']],
   ],
   [
     ['Yarn', installed('yarn'), ['add', '--cache-folder=cache']],

@@ -142,7 +142,7 @@ function newProject(): string {
 
 test.for([
   ['npm', 'npm'],
-  ['pnpm', installed('pnpm/bin/pnpm.cjs')],
+  ['pnpm', installed('pnpm/bin/pnpm.mjs')],
   ['Yarn 1', installed('yarn/bin/yarn.js')],
 ] as const)('%s installs the release by name, and it runs without Rust', async ([, manager]) => {
   const project = newProject();
