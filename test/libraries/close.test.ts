@@ -42,7 +42,7 @@ const SOCKET_IO_SHUTDOWN = `
   await store.close();`;
 
 async function runSocketIo(options: object): Promise<void> {
-  const args = ['--no-warnings', '--input-type=module', '-e', SOCKET_IO_SHUTDOWN, JSON.stringify(options)];
+  const args = ['--input-type=module', '-e', SOCKET_IO_SHUTDOWN, JSON.stringify(options)];
   const ended = await promisify(execFile)(process.execPath, args, { cwd: import.meta.dirname });
   expect(ended.stderr).toBe('');
 }

@@ -1,5 +1,4 @@
 /** The recipes in `docs/start/installation.md`, with the real frameworks. They take minutes, so only `test:long` runs them. */
-import { execSync } from 'node:child_process';
 import {
   appendFileSync,
   cpSync,
@@ -14,15 +13,12 @@ import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { isClosedCleanly, shardDirectory } from '../../dist/disk/identity.js';
 import { PROBLEM_NAMES } from '../../dist/status/problems.js';
-import { nodeOf } from '../release/lines/lines.ts';
 import { temporaryDirectory } from '../support/cluster.ts';
 import { ROOT } from '../support/markdown.ts';
 import { freePort } from '../support/ports.ts';
 import { startProgram } from '../support/program.ts';
 import { filesOf, Terminal, visit } from '../system/deploy/guide.ts';
 
-/** Nuxt and SvelteKit don't support Node.js 20. */
-const NODE = nodeOf('24');
 const TIMEOUT_MS = 900_000;
 const WAIT = { timeout: 180_000, interval: 200 };
 
@@ -75,15 +71,10 @@ const FRAMEWORKS: Framework[] = [
   },
 ];
 
-/** Returns an environment with {@link NODE} as `node`, and without the variables by which frameworks detect a test runner. */
+/** Returns an environment without the variables by which frameworks detect a test runner. */
 function environment(): NodeJS.ProcessEnv {
-  const bin = dirname(execSync(`${NODE} --print process.execPath`, { encoding: 'utf8' }));
   const inherited = Object.entries(process.env).filter(([name]) => !/^(NODE_ENV|TEST|VITEST.*)$/.test(name));
-  return {
-    ...Object.fromEntries(inherited),
-    PATH: `${bin}:${process.env.PATH}`,
-    NEXT_TELEMETRY_DISABLED: '1',
-  };
+  return { ...Object.fromEntries(inherited), NEXT_TELEMETRY_DISABLED: '1' };
 }
 
 async function run(cwd: string, line: string, env = environment()) {
@@ -141,7 +132,7 @@ async function serve(...args: Parameters<typeof start>) {
   return started;
 }
 
-describe.runIf(NODE).each(FRAMEWORKS)('$name', { timeout: TIMEOUT_MS }, (framework) => {
+describe.each(FRAMEWORKS)('$name', { timeout: TIMEOUT_MS }, (framework) => {
   let project: string;
   let deployed: string;
   beforeAll(() => {

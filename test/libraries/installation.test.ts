@@ -7,7 +7,6 @@ import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } f
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { LINES, nodeOf } from '../release/lines/lines.ts';
 import { has } from '../support/capabilities.ts';
 import { temporaryDirectory } from '../support/cluster.ts';
 import { IS_LONG, variants } from '../support/effort.ts';
@@ -174,14 +173,9 @@ describe('the installed package', { timeout: TIMEOUT_MS }, () => {
     expect(printed).toMatch(/passed: a cluster.*passed: Jest.*passed: Vitest.*killed processes$/s);
   });
 
-  const checkStores =
-    (runtime = '') =>
-    async () => {
-      expect(await run(path, runtime, 'main.mjs', 'stores')).toMatch(/passed: a cluster$/);
-    };
-  for (const line of LINES)
-    test.runIf(nodeOf(line))(`passes the checks of stores on Node.js ${line}`, checkStores(nodeOf(line)));
-  test.runIf(has('bun'))('passes the checks of stores on Bun', checkStores('bun'));
+  test.runIf(has('bun'))('passes the checks of stores on Bun', async () => {
+    expect(await run(path, 'bun', 'main.mjs', 'stores')).toMatch(/passed: a cluster$/);
+  });
 
   test.skipIf(!has('deno'))('refuses Deno at the import', async () => {
     await expect(run(path, 'deno', 'run', '--allow-all', 'main.mjs', 'stores')).rejects.toMatchObject({

@@ -153,11 +153,11 @@ test('the address in REDIS_HOST and REDIS_PORT leads to the store, also if it is
   const program = `require('holdfast/testing/register');
     Object.assign(process.env, { REDIS_HOST: 'other.invalid', REDIS_PORT: '6500' });
     new (require('ioredis'))(6500, 'other.invalid', { retryStrategy: null }).ping().then(console.log);`;
-  expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'PONG\n' });
+  expect(await node('-e', program)).toEqual({ exit: 0, output: 'PONG\n' });
 });
 
 test.each(['nock', 'msw'])('no client reaches a real server while %s starts and stops', async (mock) => {
-  expect(await node('--no-warnings', 'http-mock.cjs', mock)).toEqual({ exit: 0, output: '8 writes\n' });
+  expect(await node('http-mock.cjs', mock)).toEqual({ exit: 0, output: '8 writes\n' });
 });
 
 test('a data directory disturbs neither nodemon nor git', async () => {
@@ -187,7 +187,7 @@ test('a data directory disturbs neither nodemon nor git', async () => {
 
 test('require and import return the same copy of the package', async () => {
   const program = "import('holdfast').then(({ Store }) => console.log(Store === require('holdfast').Store))";
-  expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'true\n' });
+  expect(await node('-e', program)).toEqual({ exit: 0, output: 'true\n' });
 });
 
 test('a set-up file refuses to hide the store of holdfast exec', async () => {

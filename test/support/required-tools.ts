@@ -2,7 +2,6 @@
  * Names the servers, tools and capabilities that are missing, because their tests would be skipped. `.ci/run` runs this program
  * before the tests. With `CI=true`, it fails if anything is missing.
  */
-import { LINES, nodeOf } from '../release/lines/lines.ts';
 import { type Capability, has, PROBES, succeeds } from './capabilities.ts';
 import { chromiumPath } from './chromium.ts';
 import { missingServers } from './redis.ts';
@@ -18,7 +17,6 @@ const missing = [
   ...missingServers(),
   ...(chromiumPath() === undefined ? ['chromium, on the PATH or in HOLDFAST_TEST_CHROMIUM'] : []),
   ...(hasS3() ? [] : [S3_MISSING]),
-  ...LINES.filter((line) => nodeOf(line) === undefined).map((line) => `Node.js ${line}`),
   ...(Object.keys(PROBES) as Capability[]).flatMap(problemsOf),
 ];
 if (missing.length > 0) {

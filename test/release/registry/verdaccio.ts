@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { vi } from 'vitest';
 import { freeAddress } from '../../support/cluster.ts';
 import { ROOT } from '../../support/markdown.ts';
-import { nodeOf } from '../lines/lines.ts';
 
 /** Returns the path of a file in this folder's own packages. */
 export const installed = (path: string) => join(import.meta.dirname, 'node_modules', path);
@@ -57,14 +56,9 @@ export class Verdaccio {
       web: { enable: false },
     };
     writeFileSync(config, JSON.stringify(settings));
-    // Verdaccio needs Node.js 22 or later.
-    const server = spawn(
-      nodeOf('24') ?? process.execPath,
-      [installed('.bin/verdaccio'), '--config', config],
-      {
-        stdio: ['ignore', 'ignore', 'inherit'],
-      },
-    );
+    const server = spawn(process.execPath, [installed('.bin/verdaccio'), '--config', config], {
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
     const exited = once(server, 'exit');
     this.stop = async () => {
       server.kill('SIGKILL');

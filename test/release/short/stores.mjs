@@ -64,8 +64,7 @@ export const CHECKS = {
   // An application can depend on two versions of holdfast. Each addon has its own allocator, and both use this thread.
   async 'two copies of the addon'() {
     const modules = resolve(directory, 'node_modules');
-    // The addon is in the package itself, or in the package of its platform. `cpSync` ends Node.js 22 on Windows if a
-    // path has a letter outside of ASCII.
+    // The addon is in the package itself, or in the package of its platform.
     for (const name of ['holdfast', '@holdfast'].filter((name) => existsSync(join('node_modules', name))))
       await cp(join('node_modules', name), join(modules, name), { recursive: true, dereference: true });
     const copy = await import(pathToFileURL(join(modules, 'holdfast/dist/index.js')).href);

@@ -6,7 +6,7 @@ const ARGS = String.raw`\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)`;
 
 /** `test/support/required-tools.ts` checks each of these. */
 const REQUIRED = new RegExp(
-  String.raw`\b(?:has|hasS3|chromiumPath|nodeOf|redisVersion|Machines\.areSupported)${ARGS}(?:\?\.startsWith\('7\.0\.?'\))?|\b(?:process\.)?platform [!=]== 'linux'`,
+  String.raw`\b(?:has|hasS3|chromiumPath|redisVersion|Machines\.areSupported)${ARGS}(?:\?\.startsWith\('7\.0\.?'\))?|\b(?:process\.)?platform [!=]== 'linux'`,
   'g',
 );
 
