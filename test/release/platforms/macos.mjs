@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import headers from 'node-api-headers';
 import { install, isInstalled, requireTool } from '../../../tools/cache.mjs';
 
-/** The functions of Node-API 9, which all supported releases of Node.js have. */
+/** The functions of Node-API 9, which both Node.js and Bun have. */
 const NODE_API = new Set(Object.values(headers.symbols.v9).flat());
 /** The libraries that ship with every macOS release. */
 const SYSTEM_LIBRARY = /^\/usr\/lib\/lib(System\.B|iconv\.2|charset\.1)\.dylib$/;
