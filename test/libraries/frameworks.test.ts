@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { beforeAll, describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { isClosedCleanly, shardDirectory } from '../../dist/disk/identity.js';
 import { PROBLEM_NAMES } from '../../dist/status/problems.js';
 import { temporaryDirectory } from '../support/cluster.ts';
@@ -135,12 +135,14 @@ async function serve(...args: Parameters<typeof start>) {
 describe.each(FRAMEWORKS)('$name', { timeout: TIMEOUT_MS }, (framework) => {
   let project: string;
   let deployed: string;
+  let remove = () => {};
   beforeAll(() => {
-    const { path, remove } = temporaryDirectory();
-    [project, deployed] = [join(path, 'project'), join(path, 'deployed')];
-    return remove;
+    const root = temporaryDirectory();
+    remove = root.remove;
+    [project, deployed] = [join(root.path, 'project'), join(root.path, 'deployed')];
+    return install(framework, project);
   }, TIMEOUT_MS);
-  beforeAll(() => install(framework, project), TIMEOUT_MS);
+  afterAll(() => remove(), TIMEOUT_MS);
 
   test('the development server keeps the data through reloads', async () => {
     const { server, get } = await serve(project, framework.dev);
