@@ -12,9 +12,9 @@ defaults:
   run:
     shell: bash
 env:
-  # Includes npm 11.13.0. Trusted publishing needs 11.5.1 or later.
-  NODE_VERSION: 24.16.0
-  RUSTUP_TOOLCHAIN: 1.95.0
+  # Includes npm 11.21.3. Trusted publishing needs 11.5.1 or later.
+  NODE_VERSION: 26.15.1
+  RUSTUP_TOOLCHAIN: 1.100.1
   REGISTRY: https://registry.npmjs.org
 jobs:
   check:
@@ -22,7 +22,7 @@ jobs:
     timeout-minutes: 10
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
-      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+      - uses: actions/setup-node@949feb2413d6458794dcd2491c4babbbce0c15c1 # v7.1.0
         with:
           node-version: ${{ env.NODE_VERSION }}
       - if: github.ref_type == 'tag'
@@ -37,17 +37,17 @@ jobs:
     strategy:
       fail-fast: false
       # The job `try` has the same matrix, so no addon can be built without being loaded. The addon is built on `builder`,
-      # and tried on `runner`, inside `image` if there is one. `suffix` is the oldest supported version of glibc.
+      # and tried on `runner`, inside `image` if there is one. `suffix` is the oldest glibc that Node.js supports.
       matrix: &platforms
         include:
           - target: x86_64-unknown-linux-gnu
-            suffix: .2.17
+            suffix: .2.28
             platform: linux-x64-gnu
             builder: ubuntu-24.04
             runner: ubuntu-24.04
             image: '' # actionlint needs a row with this key, even if the Alpine rows are removed.
           - target: aarch64-unknown-linux-gnu
-            suffix: .2.17
+            suffix: .2.28
             platform: linux-arm64-gnu
             builder: ubuntu-24.04
             runner: ubuntu-24.04-arm
@@ -55,12 +55,12 @@ jobs:
             platform: linux-x64-musl
             builder: ubuntu-24.04
             runner: ubuntu-24.04
-            image: node:20-alpine
+            image: node:26-alpine
           - target: aarch64-unknown-linux-musl
             platform: linux-arm64-musl
             builder: ubuntu-24.04
             runner: ubuntu-24.04-arm
-            image: node:20-alpine
+            image: node:26-alpine
           - target: x86_64-apple-darwin
             platform: darwin-x64
             builder: macos-15
@@ -78,7 +78,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
-      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+      - uses: actions/setup-node@949feb2413d6458794dcd2491c4babbbce0c15c1 # v7.1.0
         with:
           node-version: ${{ env.NODE_VERSION }}
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update --target ${{ matrix.target }}
@@ -101,7 +101,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
-      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+      - uses: actions/setup-node@949feb2413d6458794dcd2491c4babbbce0c15c1 # v7.1.0
         with:
           node-version: ${{ env.NODE_VERSION }}
       # cargo lists the licenses of the crates.
@@ -141,9 +141,9 @@ jobs:
           name: tarballs
           path: tarballs
       - if: ${{ !matrix.image }}
-        uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+        uses: actions/setup-node@949feb2413d6458794dcd2491c4babbbce0c15c1 # v7.1.0
         with:
-          node-version: 20
+          node-version: ${{ env.NODE_VERSION }}
       - if: ${{ !matrix.image }}
         run: sh -c "$SUITE"
       # This is no container of the job, because actions do not run in Alpine on arm64.
@@ -156,7 +156,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
-      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+      - uses: actions/setup-node@949feb2413d6458794dcd2491c4babbbce0c15c1 # v7.1.0
         with:
           node-version: ${{ env.NODE_VERSION }}
       - run: npm ci --ignore-scripts
@@ -180,7 +180,7 @@ jobs:
       id-token: write
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
-      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+      - uses: actions/setup-node@949feb2413d6458794dcd2491c4babbbce0c15c1 # v7.1.0
         with:
           node-version: ${{ env.NODE_VERSION }}
       - run: npm ci --ignore-scripts

@@ -17,7 +17,7 @@ jobs:
         part: [node, 'slow:1/5', 'slow:2/5', 'slow:3/5', 'slow:4/5', 'slow:5/5', rust, lint]
     # Debian 12 has Redis 7.0. The tests of network and disk faults create namespaces, which needs privileges.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
@@ -34,12 +34,12 @@ jobs:
       matrix:
         script: [start, test]
     env:
-      RUSTUP_TOOLCHAIN: 1.95.0
+      RUSTUP_TOOLCHAIN: 1.100.1
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
-      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+      - uses: actions/setup-node@949feb2413d6458794dcd2491c4babbbce0c15c1 # v7.1.0
         with:
-          node-version: 20
+          node-version: 26
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
       - run: npm ${{ matrix.script }}
   # The only job with a Docker engine. It builds every image, and follows docs/start/drop-redis.md with Compose.
@@ -48,9 +48,9 @@ jobs:
     timeout-minutes: 40
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
-      - uses: actions/setup-node@48b55a011bda9f5d6aeb4c2d9c7362e8dae4041e # v6.4.0
+      - uses: actions/setup-node@949feb2413d6458794dcd2491c4babbbce0c15c1 # v7.1.0
         with:
-          node-version: 24
+          node-version: 26
       - run: docker build -f deploy/docker/tarball.Dockerfile --output build/npm .
       - name: Build the images, and load the addon in each
         run: |

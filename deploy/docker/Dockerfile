@@ -1,6 +1,6 @@
 # The `holdfast serve` image. The build context is this directory.
 # See "Docker" in docs/reference/deployment.md.
-FROM node:22-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 # A version on npm, or a tarball in this directory.
 ARG PACKAGE=./holdfast-0.1.0.tgz
 WORKDIR /context
@@ -8,7 +8,7 @@ COPY . .
 # The AWS SDK is needed only for an S3 archive.
 RUN npm install --prefix /opt/holdfast --ignore-scripts "$PACKAGE" @aws-sdk/client-s3@3
 
-FROM node:22-bookworm-slim
+FROM node:26-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/holdfast /opt/holdfast
 # A new Docker volume inherits its mount point's owner.

@@ -1,5 +1,5 @@
 # The service image. The build context is this directory. See docs/deploy/named-peers.md.
-FROM node:22-bookworm-slim AS dependencies
+FROM node:26-bookworm-slim AS dependencies
 # A version on npm, or a tarball in this directory.
 ARG PACKAGE=./holdfast-0.1.0.tgz
 # The lock file links to ../.., which npm can only remove if this directory is deep enough.
@@ -9,7 +9,7 @@ COPY .npmrc package*.json *.tgz ./
 # The AWS SDK is needed only for an S3 archive.
 RUN npm uninstall holdfast && npm install "$PACKAGE" @aws-sdk/client-s3@3 && rm -f ./*.tgz
 
-FROM node:22-bookworm-slim
+FROM node:26-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 WORKDIR /app
 COPY --from=dependencies /build/examples/service .

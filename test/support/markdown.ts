@@ -65,7 +65,7 @@ export function typeErrorsOf(
     writeFileSync(file, text);
     return file;
   });
-  const flags = '--noEmit --strict --module nodenext --target es2023 --types node --skipLibCheck'.split(' ');
+  const flags = '--noEmit --strict --module nodenext --target es2026 --types node --skipLibCheck'.split(' ');
   const tsc = join(ROOT, 'node_modules', '.bin', 'tsc');
   const { status, stdout } = spawnSync(tsc, [...flags, ...moreFlags, ...files], {
     cwd: project,
