@@ -42,7 +42,8 @@ const SOCKET_IO_SHUTDOWN = `
   await store.close();`;
 
 async function runSocketIo(options: object): Promise<void> {
-  const args = ['--input-type=module', '-e', SOCKET_IO_SHUTDOWN, JSON.stringify(options)];
+  const flags = ['--disable-warning=HOLDFAST_EMPTY_ARCHIVE', '--input-type=module'];
+  const args = [...flags, '-e', SOCKET_IO_SHUTDOWN, JSON.stringify(options)];
   const ended = await promisify(execFile)(process.execPath, args, { cwd: import.meta.dirname });
   expect(ended.stderr).toBe('');
 }
