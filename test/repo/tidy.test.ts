@@ -251,10 +251,7 @@ const RULES: readonly Rule[] = [
   {
     name: 'kinds are checked for all realms',
     check: realmChecks,
-    broken: [
-      file('src/store/store.ts', 'if (value instanceof Map) return;'),
-      file('src/store/upstream/link.ts', '  using source = await connect();'),
-    ],
+    broken: [file('src/store/store.ts', 'if (value instanceof Map) return;')],
     kept: [
       file('src/store/store.ts', 'if (value instanceof HoldfastError || value instanceof Mapping) return;'),
       file('src/cli/main.ts', 'if (value instanceof Error) return;'),

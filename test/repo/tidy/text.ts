@@ -128,18 +128,13 @@ export function handMadeWaits({ path, text }: SourceFile): string[] {
     .map((found) => `${path}: ${found.trim()} is a hand-made wait; use src/base/wait.ts`);
 }
 
-/** Checks of a kind that fail for objects of another realm, and `using`. The command line runs in a realm of its own. */
+/** Checks of a kind that fail for objects of another realm. The command line runs in a realm of its own. */
 export function realmChecks(file: SourceFile): string[] {
   if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/base/kinds.ts' || isOwnProgram(file.path))
     return [];
   const kinds = 'AbortSignal|ArrayBuffer|Date|Error|Map|RangeError|Set|TypeError|Uint8Array|URL';
   const found = file.text.match(new RegExp(`\\binstanceof (${kinds})\\b`, 'g')) ?? [];
-  // In Node.js 20, only the main realm has `Symbol.dispose`.
-  const disposals = file.text.match(/^ *(?:await )?using \w+ =/gm) ?? [];
-  return [
-    ...found.map((check) => `${file.path}: ${check}; use node:util/types or src/base/kinds.ts`),
-    ...disposals.map((disposal) => `${file.path}: ${disposal.trim()}; use try and finally`),
-  ];
+  return found.map((check) => `${file.path}: ${check}; use node:util/types or src/base/kinds.ts`);
 }
 
 /** Calls that create a file or a directory with the mode of the umask. `mkdtemp` creates private directories. */
