@@ -24,8 +24,9 @@ ENV PATH=/opt/holdfast/node_modules/.bin:$PATH \
     HOLDFAST_HTTP_HOST=0.0.0.0 \
     HOLDFAST_HTTP_PORT=9600
 EXPOSE 6379 7600 9600
+# `agent: false` bypasses HTTP_PROXY, which fetch() and the default agent use if NODE_USE_ENV_PROXY is set.
 HEALTHCHECK --interval=10s --start-period=1h \
-    CMD ["node", "-e", "fetch('http://127.0.0.1:9600/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+    CMD ["node", "-e", "http.get('http://127.0.0.1:9600/readyz', { agent: false }, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1))"]
 # Use tini: a shell or npx would not forward SIGTERM, and Node.js as PID 1 would ignore it during startup.
 ENTRYPOINT ["tini", "--", "holdfast"]
 CMD ["serve"]

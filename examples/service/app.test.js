@@ -1,11 +1,15 @@
 /** Each test gets its own in-memory store, so there is no server to run and no keys to clean up. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { setGlobalProxyFromEnv } from 'node:http';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'holdfast';
 import { createApp } from './app.js';
 import { issueInvoice } from './orders.js';
+
+// With NODE_USE_ENV_PROXY, fetch() would send even requests for this machine to HTTP_PROXY.
+setGlobalProxyFromEnv({ ...process.env, no_proxy: '127.0.0.1' });
 
 /** Starts the application, and returns a function that creates a client with its own cookie. */
 async function start(t) {

@@ -1,6 +1,9 @@
-/** The syntax of the files for systemd, Docker and Kubernetes. Nothing here starts them. */
+/** The files for systemd, Docker and Kubernetes. Nothing here starts a service or a container. */
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { validate } from 'dockerfile-utils';
 import { optionsFromEnv } from 'holdfast';
@@ -16,6 +19,8 @@ import { checkOpenOptions } from '../../dist/options/open.js';
 import { has } from '../support/capabilities.ts';
 import { temporaryDirectory } from '../support/cluster.ts';
 import { ROOT } from '../support/markdown.ts';
+import { startProgram } from '../support/program.ts';
+import { behindProxy } from '../support/proxy.ts';
 
 const MODELS = {
   StatefulSet,
@@ -57,6 +62,18 @@ test.each(['deploy/docker/Dockerfile', 'deploy/docker/tarball.Dockerfile', 'exam
     expect(validate(read(path).replace('WORKDIR', 'WORKDIRS'))).not.toEqual([]);
   },
 );
+
+test('the health check of the image asks the peer itself, even behind an HTTP proxy', async () => {
+  const statuses = [200, 503];
+  await using peer = createServer((_, response) => response.writeHead(statuses.shift() ?? 500).end());
+  await once(peer.listen(0, '127.0.0.1'), 'listening');
+  const command = /^HEALTHCHECK .*\n +CMD (.*)/m.exec(read('deploy/docker/Dockerfile'))?.[1] ?? '';
+  const [program, ...args] = JSON.parse(command.replace(':9600', `:${(peer.address() as AddressInfo).port}`));
+  const env = await behindProxy();
+  const check = async () => (await startProgram(program, args, { env }).ended).exitCode;
+  expect([await check(), await check()]).toEqual([0, 1]);
+  expect(statuses).toEqual([]);
+});
 
 test.skipIf(!has('Docker Compose'))('the compose file passes Docker Compose', () => {
   // Version 1 of Compose does not know the name of the project.

@@ -6,6 +6,7 @@ import { createRedis } from 'holdfast/ioredis';
 import { expect, test, vi } from 'vitest';
 import { variants } from '../support/effort.ts';
 import { ROOT } from '../support/markdown.ts';
+import { behindProxy } from '../support/proxy.ts';
 import { Guide, WAIT } from '../system/deploy/guide.ts';
 
 test('the shop confirms a login only after the session is stored', async () => {
@@ -27,6 +28,7 @@ test.for(variants(['shop'], ['push', 'leaderboard']))(
   async (example, { signal }) => {
     const demo = promisify(execFile)(process.execPath, ['examples/apps/demo/main.js', example], {
       cwd: ROOT,
+      env: await behindProxy(),
       signal,
     });
     expect(await demo).toEqual({ stdout: expect.stringMatching(/killed the leader.*^ok: /ms), stderr: '' });

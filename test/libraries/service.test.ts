@@ -7,13 +7,15 @@ import { expect, test } from 'vitest';
 import { has } from '../support/capabilities.ts';
 import { freeAddress } from '../support/cluster.ts';
 import { blocksOf, ROOT } from '../support/markdown.ts';
+import { behindProxy } from '../support/proxy.ts';
 import { Guide, WAIT } from '../system/deploy/guide.ts';
 
 const SERVICE = join(ROOT, 'examples/service');
 
 test('the example service passes its own tests', { timeout: 120_000 }, async ({ signal }) => {
   const args = ['--test', '--test-reporter=tap', 'app.test.js'];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: SERVICE, signal });
+  const env = await behindProxy();
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: SERVICE, env, signal });
   expect(stdout).toMatch(/^# pass [1-9]/m);
 });
 

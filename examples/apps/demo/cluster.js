@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { setGlobalProxyFromEnv } from 'node:http';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +11,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const NAMES = ['a', 'b', 'c'];
 const WAIT_MS = 30_000;
+
+// With NODE_USE_ENV_PROXY, fetch() would send even requests for this machine to HTTP_PROXY.
+setGlobalProxyFromEnv({ ...process.env, no_proxy: '127.0.0.1' });
 
 /** Calls `attempt` until it does not throw, and returns its result. */
 export async function eventually(attempt) {
