@@ -51,7 +51,7 @@ test('a CommonJS module exports its client at import time', async () => {
 });
 
 test('NestJS finishes an active job before it closes the store', { timeout: 60_000 }, async () => {
-  const cwd = projectWith(filesOf('guides/redis-clients.md'));
+  const cwd = projectWith(filesOf('guides/redis-clients.md').set('package.json', '{ "type": "module" }'));
   const flags =
     '--strict --module nodenext --types node --skipLibCheck --experimentalDecorators --emitDecoratorMetadata';
   const compiler = startProgram(join(ROOT, 'node_modules/.bin/tsc'), [...flags.split(' '), 'main.ts'], {

@@ -23,13 +23,13 @@ afterAll(() => {
 /** Runs the blocks of a page, one after the other, in a folder of their own. */
 class Page {
   readonly #folder = makeProject();
-  readonly #bin = join(this.#folder, 'bin');
   #printed = '';
 
   constructor() {
     projects.push(this.#folder);
-    mkdirSync(this.#bin);
-    const command = join(this.#bin, 'holdfast');
+    const bin = join(this.#folder, 'node_modules/.bin');
+    mkdirSync(bin);
+    const command = join(bin, 'holdfast');
     writeFileSync(command, `#!/bin/sh\nexec '${process.execPath}' '${ROOT}dist/cli/main.js' "$@"\n`);
     chmodSync(command, 0o755);
   }
@@ -61,7 +61,7 @@ class Page {
       cwd: this.#folder,
       encoding: 'utf8',
       timeout: TIMEOUT_MS / 2,
-      env: { ...process.env, PATH: `${this.#bin}:${process.env.PATH}`, NO_COLOR: '1' },
+      env: { ...process.env, NO_COLOR: '1', npm_config_offline: 'true', npm_config_update_notifier: 'false' },
     });
     expect({ status, stderr }, args.join(' ')).toEqual({ status: 0, stderr: '' });
     return stdout;

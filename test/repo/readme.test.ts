@@ -1,10 +1,10 @@
 /** The code blocks of the documentation: programs run and pass the type check, and commands exist. */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { program } from '../../src/cli/program.ts';
 import { freeAddress } from '../support/cluster.ts';
 import { blocksOf, fileName, makeProject, ROOT, readPages, typeErrorsOf } from '../support/markdown.ts';
@@ -46,15 +46,13 @@ interface Run {
   output(): string;
 }
 
-/** Runs a program in a folder of its own, as the peer of that name. */
+/** Runs a program in a folder of its own, as the peer of that name. It gets only the variables that it names. */
 function run(text: string, folderName: string, peer: string): Run {
   const folder = join(project, folderName);
   mkdirSync(folder);
   writeFileSync(join(folder, 'program.mjs'), `${text}\nconsole.log('${DONE}');\n`);
-  // `optionsFromEnv` refuses the variables of a peer without the other peers.
-  const ofPeer = text.includes('optionsFromEnv')
-    ? {}
-    : { HOLDFAST_NAME: peer, HOLDFAST_SECRET: 'a secret of the test' };
+  const variables = Object.entries({ HOLDFAST_NAME: peer, HOLDFAST_SECRET: 'a secret of the test' });
+  const ofPeer = Object.fromEntries(variables.filter(([name]) => text.includes(`process.env.${name}`)));
   const child = spawn(process.execPath, ['program.mjs', peer], {
     cwd: folder,
     env: { ...process.env, ...ofPeer },
@@ -111,6 +109,44 @@ describe('programs', () => {
 
   test('are right to the compiler', { timeout: PROGRAM_TIMEOUT_MS }, () => {
     expect(typeErrorsOf(project, programs)).toEqual({ status: 0, stdout: '' });
+  });
+});
+
+describe('a reader with a new project', { timeout: PROGRAM_TIMEOUT_MS }, () => {
+  const firstPages = readPages().filter(({ path }) => /^(README|docs\/(start|deploy)\/)/.test(path));
+
+  /** Returns the programs of a page, each with the file name in the paragraph above it. */
+  function namedPrograms(page: string) {
+    const lines = page.split('\n');
+    return blocksOf(page)
+      .filter(({ language }) => /^(m?[jt]s|javascript|typescript)$/.test(language))
+      .map(({ line, text }) => ({ text, name: /Save .*?as `([\w./]+)`/.exec(lines[line - 4] ?? '')?.[1] }));
+  }
+
+  test.each(firstPages)('learns from $path where to save each program', ({ path, text }) => {
+    // The frameworks on that page compile their `.js` files themselves.
+    const ofModule = path === 'docs/start/installation.md' ? /\.js$/ : /\.m[jt]s$/;
+    for (const { name = '', text: code } of namedPrograms(text))
+      expect(name, code).toMatch(/^import /m.test(code) ? ofModule : /\.cjs$/);
+  });
+
+  test.each([
+    { path: 'README.md', packages: [], names: ['app.mjs'], output: /^ann\n$/ },
+    {
+      path: 'docs/start/tutorial.md',
+      packages: ['ioredis'],
+      names: ['store.mjs', 'client.mjs'],
+      output: /'bob', '17'/,
+    },
+  ])('runs $names of $path after the real npm init', ({ path, packages, names, output }) => {
+    const cwd = makeProject(packages);
+    onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+    rmSync(join(cwd, 'package.json'));
+    execFileSync('npm', ['init', '--yes', '--offline'], { cwd });
+    for (const { name = '', text } of namedPrograms(readFileSync(join(ROOT, path), 'utf8')))
+      writeFileSync(join(cwd, name), text);
+    const printed = names.map((name) => execFileSync(process.execPath, [name], { cwd, encoding: 'utf8' }));
+    expect(printed.join('')).toMatch(output);
   });
 });
 

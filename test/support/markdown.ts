@@ -40,14 +40,17 @@ export function blocksOf(markdown: string): Block[] {
   );
 }
 
-/** A folder from which `holdfast` and the types of Node are found, as in a project of a user. */
-export function makeProject(): string {
+/**
+ * Returns a folder like a project after `npm init --yes` and the installation of holdfast and `packages`. It is
+ * CommonJS, so a page has to name its ES modules `.mjs`.
+ */
+export function makeProject(packages: readonly string[] = ['@types', 'bullmq', 'ioredis']): string {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-docs-'));
   mkdirSync(join(folder, 'node_modules'));
   symlinkSync(ROOT, join(folder, 'node_modules', 'holdfast'));
-  for (const name of ['@types', 'bullmq', 'ioredis'])
+  for (const name of packages)
     symlinkSync(join(ROOT, 'node_modules', name), join(folder, 'node_modules', name));
-  writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
+  writeFileSync(join(folder, 'package.json'), '{ "type": "commonjs" }');
   return folder;
 }
 
@@ -61,7 +64,7 @@ export function typeErrorsOf(
   moreFlags: readonly string[] = [],
 ): { status: number | null; stdout: string } {
   const files = programs.map(({ place, text }) => {
-    const file = join(project, `${fileName(place)}.ts`);
+    const file = join(project, `${fileName(place)}.mts`);
     writeFileSync(file, text);
     return file;
   });

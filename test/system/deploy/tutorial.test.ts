@@ -1,7 +1,6 @@
 /** The cluster of `docs/start/tutorial.md`: its program, with the commands and the failures of the page. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { has } from '../../support/capabilities.ts';
 import { blocksOf, ROOT } from '../../support/markdown.ts';
@@ -9,8 +8,6 @@ import { commandsOf, Guide, type Terminal, WAIT } from './guide.ts';
 
 const PAGE = 'start/tutorial.md';
 const PORTS: Record<string, string> = { a: '3001', b: '3002', c: '3003' };
-/** A reader needs longer than this to type the next command. Meanwhile, the lease of a surviving leader ends. */
-const TYPING_MS = 1_000;
 
 class Tutorial extends Guide {
   readonly peers = new Map<string, Terminal>();
@@ -36,7 +33,6 @@ class Tutorial extends Guide {
       expect(await this.peers.get(name)?.signal('SIGKILL')).toBeNull();
       this.peers.delete(name);
     }
-    await sleep(TYPING_MS);
   }
 
   #swapped(line: string): string {
