@@ -180,6 +180,23 @@ export function copyError(
   return new HoldfastError(code, message, { mayTakeEffect, cause, command, key, ...options });
 }
 
+/**
+ * Returns a copy of any error with another message, and with the same class, `code` and other properties. The original
+ * may belong to the application or to several calls, and the `message` of a `DOMException` cannot be assigned.
+ */
+export function reworded<E extends Error>(original: E, message: string): E {
+  const { name, code, stack } = original as NodeJS.ErrnoException;
+  const hidden = (value: unknown) => ({ value, writable: true, configurable: true });
+  const copy = Object.setPrototypeOf(new Error(), Object.getPrototypeOf(original));
+  // The getters of a `DOMException` only work on the original.
+  const inherited = { name: hidden(name), ...(code !== undefined && { code: hidden(code) }) };
+  return Object.defineProperties(Object.defineProperties(copy, inherited), {
+    ...Object.getOwnPropertyDescriptors(original),
+    message: hidden(message),
+    stack: hidden(stack?.replace(`: ${original.message}`, () => `: ${message}`)),
+  });
+}
+
 /** Returns the error for a call to a store after its `close()`. Code `CLOSED`. */
 export function storeClosed(): HoldfastError {
   return new HoldfastError('CLOSED', 'the store is closed');

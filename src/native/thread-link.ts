@@ -16,11 +16,13 @@ const PENDING_CALLS_MAX = 10_000;
 /** The functions that a thread offers. Arguments and results are structured clones. */
 type Functions<T> = { readonly [Name in keyof T]: (...args: never[]) => unknown };
 
-/** An error as plain data, because a structured clone has no `code`. */
+/** The cause of an error as plain data. `shortageOf` needs its `code` and `syscall`. */
+type SentCause = Pick<NodeJS.ErrnoException, 'name' | 'message' | 'stack' | 'code' | 'syscall'>;
+
+/** An error as plain data. A structured clone would lose its `code`, or fail on a property that cannot be cloned. */
 interface SentError extends Pick<HoldfastError, 'code' | 'message' | 'mayTakeEffect'> {
   readonly tag?: ErrorTag | undefined;
-  readonly cause?: unknown;
-  readonly causeCode?: string | undefined;
+  readonly cause?: SentCause | undefined;
 }
 
 /** A call or its reply. A call without an `id` gets no reply. */
@@ -125,18 +127,19 @@ export class ThreadLink<Own extends Functions<Own>, Other extends Functions<Othe
 }
 
 function sentError(error: HoldfastError): SentError {
-  const { code, message, mayTakeEffect, cause } = error;
-  if (isBug(error)) return { code, message, mayTakeEffect, cause: postableBug(error) };
-  return {
-    code,
-    message,
-    mayTakeEffect,
-    tag: tagOf(error),
-    ...(isError(cause) && { cause, causeCode: codeOf(cause) }),
-  };
+  const { code, message, mayTakeEffect } = error;
+  const cause = isBug(error) ? postableBug(error) : error.cause;
+  const sent = isError(cause) ? sentCause(cause) : undefined;
+  return { code, message, mayTakeEffect, tag: tagOf(error), cause: sent };
 }
 
-function receivedError({ code, message, mayTakeEffect, tag, cause, causeCode }: SentError): HoldfastError {
-  if (cause) Object.assign(cause, { code: causeCode });
+function sentCause(cause: NodeJS.ErrnoException): SentCause {
+  const { name, message, stack, syscall } = cause;
+  const fields = Object.entries({ name, message, stack, syscall, code: codeOf(cause) });
+  return Object.fromEntries(fields.filter(([, value]) => typeof value === 'string')) as SentCause;
+}
+
+function receivedError({ code, message, mayTakeEffect, tag, cause: sent }: SentError): HoldfastError {
+  const cause = sent && Object.assign(new Error(sent.message), sent);
   return tagged(tag, new HoldfastError(code, message, { mayTakeEffect, cause }));
 }

@@ -5,7 +5,7 @@ import { readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { isBug } from '../base/bugs.ts';
-import { HoldfastError } from '../base/errors.ts';
+import { HoldfastError, postableBug } from '../base/errors.ts';
 import { isError } from '../base/kinds.ts';
 import { shortageOf } from '../base/shortage.ts';
 import { nextTurn as immediate } from '../base/timers.ts';
@@ -96,7 +96,7 @@ export async function readAll(
     if (found.isFIFO()) throw new HoldfastError('IO', `${path}: it is a pipe`);
     let taken = 0;
     let reported = 0;
-    for (let isOver = false; !isOver;) {
+    for (let isOver = false; !isOver; ) {
       const bytesRead = readSync(file.fd, buffer, 0, buffer.length, null);
       isOver = bytesRead === 0;
       if (!isOver) await take(buffer.subarray(0, bytesRead));
@@ -113,7 +113,7 @@ export async function readAll(
 
 function failure(error: unknown, path: string | undefined): Outcome {
   if (error instanceof Cancelled) return { kind: 'cancelled' };
-  if (isBug(error)) return { kind: 'bug', bug: error };
+  if (isBug(error)) return { kind: 'bug', bug: postableBug(error) };
   if (!isError(error) || !('code' in error) || typeof error.code !== 'string') throw error;
   const { code } = error;
   if (error instanceof CorruptRdbError) {

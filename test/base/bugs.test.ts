@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
+import { inspect } from 'node:util';
 import { expect, test, vi } from 'vitest';
 import { attempt, isBug, logBug } from '../../src/base/bugs.ts';
-import { HoldfastError, internalError, ioError } from '../../src/base/errors.ts';
+import { HoldfastError, internalError, ioError, reworded } from '../../src/base/errors.ts';
 import { invariant } from '../../src/raft/invariant.ts';
 
 function thrownBy(work: () => unknown): unknown {
@@ -54,4 +55,17 @@ test('a clean-up logs each bug once, with its stack', () => {
   expect(warn.mock.calls).toMatchObject([
     [expect.any(String), { code: 'HOLDFAST_BUG', detail: expect.stringContaining('bugs.test.ts') }],
   ]);
+});
+
+test.each([
+  AbortSignal.abort().reason,
+  Object.freeze(new HoldfastError('IO', 'old', { cause: 1 })),
+  new TypeError('old'),
+])('a reworded error keeps its class and properties, and leaves the original alone: %s', (original) => {
+  const { name, code, cause, message } = original;
+  const copy = reworded(original, 'new');
+  expect(copy).toBeInstanceOf(original.constructor);
+  expect([copy.name, copy.code, copy.cause, copy.message]).toEqual([name, code, cause, 'new']);
+  expect(inspect(copy)).toContain(': new');
+  expect(original.message).toBe(message);
 });

@@ -3,11 +3,18 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:wor
 import { expect, onTestFinished, test } from 'vitest';
 import { isBug } from '../../src/base/bugs.ts';
 import { HoldfastError } from '../../src/base/errors.ts';
+import { shortageOf } from '../../src/base/shortage.ts';
 import { deferred } from '../../src/base/wait.ts';
 import { type LinkMessage, ThreadLink } from '../../src/native/thread-link.ts';
 
 /** A function cannot be posted to another thread. */
 const BUG = new TypeError('planted', { cause: () => {} });
+
+const CAUSES = {
+  abort: AbortSignal.abort().reason,
+  uncloneable: Object.assign(new Error('refused', { cause: () => {} }), { code: 'ECONNREFUSED' }),
+  sync: Object.assign(new Error('not synced'), { code: 'ENOSPC', syscall: 'fsync' }),
+};
 
 function linked() {
   const { port1, port2 } = new MessageChannel();
@@ -18,6 +25,8 @@ function linked() {
     fail: () => Promise.reject(new HoldfastError('NO_QUORUM', 'no leader', { mayTakeEffect: true })),
     readMissing: () => readFileSync('/no/such/file'),
     hitBug: () => Promise.reject(BUG),
+    failWith: (name: keyof typeof CAUSES) =>
+      Promise.reject(new HoldfastError('IO', 'failed', { cause: CAUSES[name] })),
     hang: () => deferred().promise,
     note: (text: string) => told.resolve(text),
   };
@@ -41,6 +50,15 @@ test('a system error stays an expected error, and a bug stays a bug with its sta
   expect(expected).toMatchObject({ code: 'IO', cause: { code: 'ENOENT' } });
   expect(bug).toMatchObject({ code: 'INTERNAL', cause: { stack: BUG.stack } });
   expect([isBug(expected), isBug(bug)]).toEqual([false, true]);
+});
+
+test.each(['abort', 'uncloneable', 'sync'] as const)('an error arrives with its cause: %s', async (kind) => {
+  const { name, message, code } = CAUSES[kind];
+  const error = await linked()
+    .link.call('failWith', kind)
+    .catch((thrown) => thrown);
+  expect(error).toMatchObject({ code: 'IO', cause: { name, message, code: String(code) } });
+  expect(shortageOf(error)).toBeUndefined();
 });
 
 test('a refusal rejects pending and further calls with the first error, but the other thread can still be told', async () => {

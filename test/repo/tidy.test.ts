@@ -17,6 +17,7 @@ import {
 import { CHOOSERS, partialModeImports } from './tidy/partial-imports.ts';
 import { uncheckedSkips } from './tidy/skips.ts';
 import {
+  changedErrors,
   clockReads,
   handMadeWaits,
   htmlFromText,
@@ -266,6 +267,17 @@ const RULES: readonly Rule[] = [
       file('src/cli/new.ts', 'fork(path);'),
     ],
     kept: [file('src/rdb/new.ts', 'startThread(url, {});\nnew Piscina({ ...withoutPreloads() });')],
+  },
+  {
+    name: 'no code changes an error that it has not created',
+    check: changedErrors,
+    broken: [
+      file('src/rdb/new.ts', 'failure.message += advice;'),
+      file('src/rdb/new.ts', 'Object.assign(cause, { code });'),
+    ],
+    kept: [
+      file('src/rdb/new.ts', "if (error.code === 'IO') throw Object.assign(new Error(text), { code });"),
+    ],
   },
   {
     name: 'one file creates files and directories',

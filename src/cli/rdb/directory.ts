@@ -1,9 +1,10 @@
 /** `holdfast rdb save --dir` and `holdfast rdb restore --dir`, which open the directory as a visitor (rule W9). */
+
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { logBug } from '../../base/bugs.ts';
-import { HoldfastError } from '../../base/errors.ts';
+import { HoldfastError, reworded } from '../../base/errors.ts';
 import { untilAborted } from '../../base/wait.ts';
 import {
   checkStartable,
@@ -87,7 +88,7 @@ async function throwWithDiskProblem(error: unknown, store: Store): Promise<never
     const status = await store.status().catch(logBug);
     const problem = status?.problems.find(({ name }) => name === 'DiskFull' || name === 'DiskHung');
     // The timeout's own advice, to flush the store, would be wrong in the middle of a restore.
-    if (problem !== undefined) error.message = `${problem.title}. ${problem.detail}`;
+    if (problem !== undefined) throw reworded(error, `${problem.title}. ${problem.detail}`);
   }
   throw error;
 }

@@ -1,10 +1,11 @@
 /** `holdfast rdb restore` and `holdfast rdb save`. */
+
 import { constants } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { rethrowBug } from '../../base/bugs.ts';
 import { tagOf } from '../../base/error-tags.ts';
-import { HoldfastError, ioError } from '../../base/errors.ts';
+import { HoldfastError, ioError, reworded } from '../../base/errors.ts';
 import { printable } from '../../base/printable.ts';
 import { shortageOf } from '../../base/shortage.ts';
 import { checkClientTls } from '../../options/tls.ts';
@@ -85,8 +86,7 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
     const failure = interruptionOf(error);
     const advice =
       local?.unfinished ?? (failure instanceof Interrupted && howToRepeat(error, chosen.onConflict));
-    if (advice && failure instanceof Error) failure.message += `. ${advice}`;
-    throw failure;
+    throw advice && failure instanceof Error ? reworded(failure, `${failure.message}. ${advice}`) : failure;
   }
 }
 

@@ -1,4 +1,5 @@
 import { tmpdir } from 'node:os';
+import { reworded } from '../../base/errors.ts';
 import { isBytes, isMisuse } from '../../base/kinds.ts';
 import { nextTurn } from '../../base/timers.ts';
 import { native } from '../../native/addon.ts';
@@ -150,8 +151,7 @@ class KeyWriter {
       }
     } catch (error) {
       if (!isMisuse(error)) throw error;
-      error.message = `${nameOf(key)}: ${error.message}`;
-      throw error;
+      throw reworded(error, `${nameOf(key)}: ${error.message}`);
     }
     if (key.more === true) return key;
     this.#facts.u8(FACT.endKey);

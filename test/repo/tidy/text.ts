@@ -56,6 +56,7 @@ const UNCODED: Readonly<Record<string, string>> = {
   'src/base/': 'imitates errors of the system, which have a code',
   'src/testing/network/socket.ts': 'imitates errors of the system, which have a code',
   'src/disk/byte-cursor.ts': 'a broken invariant faults the store',
+  'src/native/thread-link.ts': 'rebuilds the cause of an error, with its code',
   'src/net/tls.ts': 'becomes `TLS`',
   'src/base/limits.ts': 'fails at the import, so in every test',
   'src/resp-server/reference/': 'fails at the import, so in every test',
@@ -216,6 +217,16 @@ export function preloadedThreads(file: SourceFile): string[] {
   return starts
     .filter((call) => !call.includes('...withoutPreloads()'))
     .map(() => `${file.path}: starts a thread or process; use src/native/threads.ts`);
+}
+
+/** Writes to an error that was caught or received. It may be frozen, shared, or a `DOMException` with only getters. */
+export function changedErrors(file: SourceFile): string[] {
+  if (!/^src\/.*\.ts$/.test(file.path)) return [];
+  const writes =
+    /\b(?:error|cause|failure|thrown|reason)\.\w+ \+?= |Object\.assign\((?:error|cause|failure|thrown|reason)\b/g;
+  return (file.text.match(writes) ?? []).map(
+    (text) => `${file.path}: changes an error (${text}); use reworded`,
+  );
 }
 
 /** The files that may search a message, and why its text is not ours to change. */

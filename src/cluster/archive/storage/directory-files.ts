@@ -1,7 +1,9 @@
 /** File operations for a directory in which someone else may have placed links, pipes, devices or huge files. */
+
 import { lstat, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rethrowBug } from '../../../base/bugs.ts';
+import { reworded } from '../../../base/errors.ts';
 import { isError } from '../../../base/kinds.ts';
 import {
   type PinnedDirectory,
@@ -85,14 +87,15 @@ export async function withPinnedPaths<T>(
 /** Replaces pinned paths in a system error with real ones. A pinned path only shows a file descriptor number. */
 function withRealPaths(error: unknown, realPaths: ReadonlyMap<string, string>): unknown {
   if (!isError(error)) return error;
+  let corrected = error;
   for (const field of ['path', 'dest']) {
     const pinned = Reflect.get(error, field);
     const real = realPaths.get(pinned);
     if (real === undefined) continue;
-    const correct = (text = '') => text.replace(`'${pinned}'`, () => `'${real}'`);
-    Object.assign(error, { [field]: real, message: correct(error.message), stack: correct(error.stack) });
+    const message = corrected.message.replace(`'${pinned}'`, () => `'${real}'`);
+    corrected = Object.assign(reworded(corrected, message), { [field]: real });
   }
-  return error;
+  return corrected;
 }
 
 /** An open folder. `entry` is its name in its parent, which `rmdir` needs. */
