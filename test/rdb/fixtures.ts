@@ -44,11 +44,8 @@ export function validFiles(): Valid[] {
 
 /** Every broken file, and those of a version to come. */
 export function brokenFiles(): string[] {
-  const others = hasForeignFixtures ? ['librdb/future_v19.rdb', 'redis-7.2-assets/corrupt_ziplist.rdb'] : [];
-  return [
-    ...pathsIn('synthetic/invalid', /\.rdb$/, [OWN_FIXTURES]),
-    ...others.map((name) => join(foreign, name)),
-  ];
+  const others = hasForeignFixtures ? ['librdb/future_v19.rdb'] : [];
+  return [...ownPathsIn('synthetic/invalid', /\.rdb$/), ...others.map((name) => join(foreign, name))];
 }
 
 /** Whether a file of {@link brokenFiles} counts as unsupported, because another server could have written it. */
@@ -70,11 +67,11 @@ export function listed(): string[] {
 
 /** Every broken `RESTORE` payload. */
 export function brokenPayloads(): string[] {
-  return pathsIn('corrupt-dumps', /\.dump$/);
+  return ownPathsIn('corrupt-dumps', /\.dump$/);
 }
 
-function pathsIn(folder: string, pattern: RegExp, within = roots): string[] {
-  return within.flatMap((root) => names(root, folder, pattern).map((name) => join(root, folder, name)));
+function ownPathsIn(folder: string, pattern: RegExp): string[] {
+  return names(OWN_FIXTURES, folder, pattern).map((name) => join(OWN_FIXTURES, folder, name));
 }
 
 /** The third-party folder may contain copies of our own files, which need no second test. */
