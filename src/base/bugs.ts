@@ -15,8 +15,8 @@ import { printable } from './printable.ts';
 /** The codes with which Node.js and Node-API reject a wrong argument. */
 const MISUSE_CODE =
   /^(ERR_(INVALID_ARG_TYPE|INVALID_THIS|MISSING_ARGS|OUT_OF_RANGE|BUFFER_OUT_OF_BOUNDS|ASSERTION)|InvalidArg|[A-Z][a-z]+Expected)$/;
-/** V8 reports a lack of memory for a buffer as a `RangeError` without a code. */
-const NO_MEMORY = 'Array buffer allocation failed';
+/** V8 and Bun report a lack of memory for a buffer as a `RangeError` without a code. */
+const NO_MEMORY: readonly unknown[] = ['Array buffer allocation failed', 'Out of memory'];
 /** How many different bugs {@link logBug} reports on one thread. */
 const LOGGED_MAX = 100;
 
@@ -27,13 +27,19 @@ const LOGGED_MAX = 100;
  * A library or an application's callback can throw anything, so catch its errors right at the call.
  */
 export function isBug(thrown: unknown): boolean {
-  const { code, name, message, cause } = Object(thrown) as Partial<NodeJS.ErrnoException>;
+  const { code, name, cause } = Object(thrown) as Partial<NodeJS.ErrnoException>;
   // Without a cause, this is the reply of another process, whose bug must not fault this one.
   if (code === 'INTERNAL') return cause !== undefined;
-  if (code === undefined) return message !== NO_MEMORY;
+  if (code === undefined) return !isFailedAllocation(thrown);
   // A script or a server can choose any code.
   if (name === 'HoldfastError') return false;
   return MISUSE_CODE.test(code) || name === 'DataCloneError';
+}
+
+/** Whether there was no memory for a buffer. Only some functions of `Buffer` give that error a code. */
+export function isFailedAllocation(thrown: unknown): boolean {
+  const { code, name, message } = Object(thrown) as Partial<NodeJS.ErrnoException>;
+  return name === 'RangeError' && (code === 'ERR_MEMORY_ALLOCATION_FAILED' || NO_MEMORY.includes(message));
 }
 
 /** Starts a handler that expects any error with a code. As in `.catch(rethrowBug)`, it can also be the whole handler. */

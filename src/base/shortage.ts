@@ -1,7 +1,8 @@
 /** The one classification of system errors that pass by themselves. All other errors of a disk are final. */
 
-import { attempt } from './bugs.ts';
-import { codeOf, isError } from './kinds.ts';
+import { attempt, isFailedAllocation } from './bugs.ts';
+import { isError } from './kinds.ts';
+import { systemCodeOf } from './system-error.ts';
 
 /** What the process or the machine lacks for the moment. */
 export type Shortage = 'space' | 'descriptors' | 'memory';
@@ -30,7 +31,7 @@ export function shortageOf(error: unknown): Shortage | undefined {
   let cause = error;
   for (let depth = 0; depth < CAUSES_MAX && isError(cause); depth++) {
     if ('syscall' in cause && (cause.syscall === 'fsync' || cause.syscall === 'fdatasync')) return undefined;
-    const shortage = SHORTAGES.get(codeOf(cause));
+    const shortage = isFailedAllocation(cause) ? 'memory' : SHORTAGES.get(systemCodeOf(cause));
     if (shortage !== undefined) return shortage;
     cause = cause.cause;
   }

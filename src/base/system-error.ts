@@ -1,15 +1,31 @@
-import util from 'node:util';
+import { getSystemErrorMap } from 'node:util';
+import { codeOf } from './kinds.ts';
+
+/** The texts of the C library for the shortages that `rmSync` reports without a code. */
+const CODES_OF_TEXTS: readonly (readonly [text: RegExp, code: string])[] = [
+  [/^Too many open files in system/, 'ENFILE'],
+  [/^(Too many open files|No file descriptors available)/, 'EMFILE'],
+  [/^(Cannot allocate memory|Out of memory)/, 'ENOMEM'],
+  [/^No space left on device/, 'ENOSPC'],
+  [/^(Dis[ck] quota|Quota) exceeded/, 'EDQUOT'],
+];
+
+/** Like `codeOf`, but also knows the errors of `rmSync`, for most of which Node.js sets an empty `code`. */
+export function systemCodeOf(error: Error): string | undefined {
+  const code = codeOf(error);
+  if (code !== '') return code;
+  const [, reason = ''] = error.message.split('Unknown error: ');
+  return CODES_OF_TEXTS.find(([text]) => text.test(reason))?.[1];
+}
 
 /** Returns the code and the text of a negative error number, such as `ENOENT` and "no such file or directory". */
 export function describeErrno(errno: number): readonly [code: string, reason: string] {
-  // Bun 1.3 has only the codes. It would refuse to load a module that imports the missing function by name.
-  if (util.getSystemErrorMap === undefined) return [util.getSystemErrorName(errno), `error ${-errno}`];
-  return util.getSystemErrorMap().get(errno) ?? ['EIO', 'i/o error'];
+  return getSystemErrorMap().get(errno) ?? ['EIO', 'i/o error'];
 }
 
 /** Returns the negative error number of a code. Windows has other numbers than those of `os.constants.errno`. */
 export function errnoOf(code: string): number | undefined {
-  return [...(util.getSystemErrorMap?.() ?? [])].find(([, [name]]) => name === code)?.[0];
+  return [...getSystemErrorMap()].find(([, [name]]) => name === code)?.[0];
 }
 
 /**

@@ -231,6 +231,8 @@ export function changedErrors(file: SourceFile): string[] {
 
 /** The files that may search a message, and why its text is not ours to change. */
 const MESSAGE_READERS: Readonly<Record<string, string>> = {
+  'src/base/system-error.ts': 'an error of the C library, for which Node.js has no code',
+  'src/net/key-strength.ts': 'errors of OpenSSL',
   'src/cli/rdb/remote.ts': 'a RESP error code',
   'src/cluster/archive/storage/s3-errors.ts': 'errors of the SDK and of OpenSSL',
   'src/commands/api/discarded.ts': 'a reply of Redis',

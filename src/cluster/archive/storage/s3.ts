@@ -33,7 +33,6 @@ const DELETES_AT_ONCE = 8;
 const PAGE_ENTRIES_MIN = 250;
 /** The size limit of a listing or an error. A page has 1,000 keys of at most 1,024 bytes, which XML can make six times as long. */
 const XML_BYTES_MAX = 8 * 1024 * 1024;
-const VERSION_WARNING_OFF = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
 
 /**
  * Loads the SDK, which is an optional package. It makes no request.
@@ -286,20 +285,12 @@ async function readXml(body: Readable): Promise<Uint8Array> {
   return new Uint8Array(content);
 }
 
-/**
- * Creates a client without the warning that later releases of the SDK will need a newer Node.js. An application that
- * does not use the SDK itself would print it at each start. The SDK reads the variable in the constructor.
- */
 function createClient(sdk: typeof Sdk, config: Sdk.S3ClientConfig): Sdk.S3Client {
-  const wasUnset = process.env[VERSION_WARNING_OFF] === undefined;
-  if (wasUnset) process.env[VERSION_WARNING_OFF] = 'true';
   try {
     return new sdk.S3Client(config);
   } catch (cause) {
     // Catch-all: only the SDK runs here.
     throw new HoldfastError('IO', `cannot create a client for S3: ${messageOf(cause)}`, { cause });
-  } finally {
-    if (wasUnset) delete process.env[VERSION_WARNING_OFF];
   }
 }
 
