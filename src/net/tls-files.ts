@@ -1,4 +1,5 @@
 /** Reads and checks certificates and keys, and notices when their files change. */
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import type { ConnectionOptions } from 'node:tls';
@@ -11,6 +12,7 @@ import { native } from '../native/addon.ts';
 import { readConfigFile } from '../platform/files.ts';
 import type { StoreEvents } from '../status/events.ts';
 import type { CertificateStatus } from '../status/status.ts';
+import { hasWeakKey, weakKeyText } from './key-strength.ts';
 import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './tls.ts';
 
 /** The files are compared by content, because `fs.watch` misses replaced symbolic links and network file systems. */
@@ -143,8 +145,11 @@ async function read(path: string | undefined): Promise<string | undefined> {
 function check(material: TlsMaterial, { certFile, keyFile, caFile, usages }: TlsSetup): number {
   const { cert, key = '', ca, peerName } = material;
   const authorities = ca === undefined ? [] : parseCertificates(ca, caFile);
+  if (authorities.every(hasWeakKey)) refuseWeakKeys(authorities, caFile);
   if (cert === undefined) return Number.POSITIVE_INFINITY;
   const [own, ...intermediates] = parseCertificates(cert, certFile);
+  refuseWeakKeys([own, ...intermediates], certFile);
+  refuseWeakKeys(neededWeakAuthorities(own, authorities, intermediates), caFile);
   if (!own.checkPrivateKey(parseKey(key, keyFile)))
     throw new HoldfastError('TLS', `${keyFile} is not the key of ${certFile}`);
   const refusal = (reason: string) => new HoldfastError('TLS', `the certificate ${certFile} ${reason}`);
@@ -170,10 +175,30 @@ function check(material: TlsMaterial, { certFile, keyFile, caFile, usages }: Tls
   try {
     contextOf(material);
   } catch (error) {
-    // Catch-all: OpenSSL has further rules, such as the minimum size of a key, and not all of its errors have a code.
-    throw new HoldfastError('TLS', messageOf(error));
+    // Catch-all: OpenSSL has further rules, such as for the digest of a signature, and not all of its errors have a code.
+    throw refusal(`is refused by OpenSSL (${messageOf(error)}); issue a new one`);
   }
   return expiresAtMs;
+}
+
+function refuseWeakKeys(certificates: readonly X509Certificate[], path: string | undefined): void {
+  const weak = certificates.find(hasWeakKey);
+  if (weak !== undefined) throw new HoldfastError('TLS', weakKeyText(weak, path));
+}
+
+/** Returns the weak authorities if `own` leads to a root only with them. An obsolete one in a bundle does no harm. */
+function neededWeakAuthorities(
+  own: X509Certificate,
+  authorities: readonly X509Certificate[],
+  intermediates: readonly X509Certificate[],
+): X509Certificate[] {
+  const isTrustedBy = (some: readonly X509Certificate[]) =>
+    Number.isFinite(trustedUntil(own, some, intermediates));
+  if (!isTrustedBy(authorities)) return [];
+  const { weak = [], strong = [] } = Object.groupBy(authorities, (one) =>
+    hasWeakKey(one) ? 'weak' : 'strong',
+  );
+  return isTrustedBy(strong) ? [] : weak;
 }
 
 const expiryOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);

@@ -9,6 +9,7 @@
  * | only `secret`  | TLS 1.2 with a pre-shared key (PSK); see `secret-keys.ts`              |
  * | neither        | plain TCP                                                              |
  */
+
 import { X509Certificate } from 'node:crypto';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import {
@@ -24,6 +25,7 @@ import { tagged, tagOf } from '../base/error-tags.ts';
 import { HoldfastError } from '../base/errors.ts';
 import { messageOf } from '../base/kinds.ts';
 import type { Address } from './address.ts';
+import { STRONG_KEY, weakKeyProblem } from './key-strength.ts';
 import { offerPsk, type SecretKeys } from './secret-keys.ts';
 
 /** What a process requires of the other side of a connection. */
@@ -190,7 +192,10 @@ export function peerNameProblem(certificate: X509Certificate, peerName: string):
 export function verificationProblem({ authorizationError }: TLSSocket, detail?: string): string {
   const code = String(authorizationError);
   if (UNKNOWN_ISSUER.test(code)) return `is not from a trusted authority (${code}); check caFile`;
-  return PROBLEMS[code] ?? `is refused: ${detail ?? code}`;
+  // Node.js has no code for a weak key, and gives a server no text either.
+  const guess =
+    code === 'UNSPECIFIED' ? `${code}; check that it and its authorities have ${STRONG_KEY}` : code;
+  return PROBLEMS[code] ?? `is refused: ${weakKeyProblem(detail) ?? detail ?? guess}`;
 }
 
 /** Converts the error of a socket: `TLS` or `FOREIGN` if its TLS handshake was refused, and otherwise `IO`. */

@@ -11,6 +11,7 @@ export const LOCAL_NAMES = 'DNS:localhost,IP:127.0.0.1';
 const HAS_OPENSSL = has('openssl');
 const EMPTY = { certFile: devNull, keyFile: devNull, caFile: devNull };
 const NEW_KEY = '-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes';
+const WEAK_KEY = '-newkey rsa:1024 -nodes';
 const CONFIG = `[ca]
 default_ca = own
 [own]
@@ -37,7 +38,11 @@ export interface Profile {
   readonly usages?: string;
   readonly fromMs?: number;
   readonly untilMs?: number;
+  /** Whether the key is too short for OpenSSL's default security level. */
+  readonly isWeak?: boolean;
 }
+
+const keyOf = ({ isWeak }: Profile): string => (isWeak ? WEAK_KEY : NEW_KEY);
 
 /** A certificate authority in a new directory below `parent`. With `issuer`, it is an intermediate authority. */
 export class Authority {
@@ -54,7 +59,9 @@ export class Authority {
       writeFileSync(join(dir, name), text);
     if (!HAS_OPENSSL) this.#own = EMPTY;
     else if (issuer === undefined) {
-      this.#openssl(`req -x509 ${NEW_KEY} -keyout ca.key -out ca.crt -days 30 -subj /CN=${dir.slice(-9)}`);
+      this.#openssl(
+        `req -x509 ${keyOf(profile)} -keyout ca.key -out ca.crt -days 30 -subj /CN=${dir.slice(-9)}`,
+      );
       this.#own = { certFile: join(dir, 'ca.crt'), keyFile: join(dir, 'ca.key') };
     } else this.#own = issuer.#sign('intermediate', 'basicConstraints=critical,CA:true', profile);
     this.caFile = issuer?.caFile ?? this.#own.certFile;
@@ -73,7 +80,7 @@ export class Authority {
     return readFileSync(certFile, 'utf8');
   }
 
-  #sign(commonName: string, extensions: string, profile: Profile, key = NEW_KEY): Files {
+  #sign(commonName: string, extensions: string, profile: Profile, key = keyOf(profile)): Files {
     if (!HAS_OPENSSL) return EMPTY;
     const { fromMs = Date.now() - 2 * DAY_MS, untilMs = Date.now() + DAY_MS } = profile;
     const name = ++this.#issued;

@@ -1,8 +1,10 @@
 /** The client for all code that sends requests in RESP and awaits their replies in order. */
+
 import type { Duplex } from 'node:stream';
 import { HoldfastError, ioError } from '../../base/errors.ts';
 import { messageOf } from '../../base/kinds.ts';
 import type { Argument, ReplyValue } from '../../native/addon.ts';
+import { weakKeyProblem } from '../../net/key-strength.ts';
 import { decodeReply, replyError } from '../codec/reply.ts';
 import { type ReplyLimits, ReplySplitter } from '../codec/reply-splitter.ts';
 import { encodeCommands } from '../codec/request-encoder.ts';
@@ -172,5 +174,5 @@ export class RespClient {
 /** Converts the error of a stream to `IO`. It is never a bug, although TLS or the reason of a signal may give it no code. */
 export function streamError(cause: unknown, label: string): HoldfastError {
   if (cause instanceof HoldfastError) return cause;
-  return new HoldfastError('IO', `${label}: ${messageOf(cause)}`, { cause });
+  return new HoldfastError('IO', `${label}: ${weakKeyProblem(cause) ?? messageOf(cause)}`, { cause });
 }

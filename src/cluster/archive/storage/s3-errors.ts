@@ -1,5 +1,7 @@
 /** Classifies SDK errors as transient or permanent, and provides the remedy for permanent ones. */
+
 import { codeOf, isError, messageOf } from '../../../base/kinds.ts';
+import { STRONG_KEY, weakKeyProblem } from '../../../net/key-strength.ts';
 
 /** The properties that the SDK adds to an error if the server has replied. `name` is then the error code of S3. */
 interface ServerError extends Error {
@@ -108,6 +110,8 @@ export function remedyOf(error: unknown, hadCredentials: boolean): string | unde
 
 function remedyWithoutReply(error: Error): string | undefined {
   const code = codeOf(error) ?? '';
+  if (weakKeyProblem(error) !== undefined)
+    return `Give the server's certificate and its authorities ${STRONG_KEY}`;
   if (/CERT|UNABLE_TO_VERIFY/.test(code))
     return "Correct the server's certificate, or name its CA file in NODE_EXTRA_CA_CERTS";
   if (code === 'ERR_INVALID_CHAR')
