@@ -1,4 +1,5 @@
 /** `holdfast serve --notify`: delivers the events that an operator must know to a command or a URL. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
@@ -6,6 +7,8 @@ import { request as httpsRequest } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { logBug } from '../../base/bugs.ts';
 import { codeOf, messageOf } from '../../base/kinds.ts';
+import { isLoopback } from '../../net/address.ts';
+import { weakKeyProblem } from '../../net/key-strength.ts';
 import { SHELL } from '../../platform/processes.ts';
 import type { StoreEvents } from '../../status/events.ts';
 import { SECRET_VARIABLES } from '../common/arguments.ts';
@@ -104,7 +107,9 @@ export class Notifier {
         return await this.#send(notification, AbortSignal.any([signal, timeout]));
       } catch (error) {
         // Catch-all: any error is logged as `notifyFailed`, and must not stop the peer.
-        reason = timeout.aborted ? `no result within ${attemptMs} ms` : (codeOf(error) ?? messageOf(error));
+        reason = timeout.aborted
+          ? `no result within ${attemptMs} ms`
+          : (weakKeyProblem(error) ?? codeOf(error) ?? messageOf(error));
       }
       if (attempt + 1 < attempts) await sleep(pauseMs * 2 ** attempt, undefined, { signal }).catch(logBug);
     }
@@ -151,7 +156,9 @@ async function runCommand(
 
 /** Unlike `fetch`, these clients send the user and the password of a URL as basic authentication. */
 function post(url: URL, notification: Notification, signal: AbortSignal): Promise<void> {
-  const options = { method: 'POST', headers: { 'content-type': 'application/json' }, agent: false, signal };
+  // The global agent obeys `--use-env-proxy`. For a proxy, a loopback address would mean its own machine.
+  const agent = isLoopback(url.hostname.replace(/^\[|\]$/g, '')) ? false : undefined;
+  const options = { method: 'POST', headers: { 'content-type': 'application/json' }, agent, signal };
   return new Promise((resolve, reject) => {
     const request = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, options, (response) => {
       const { statusCode = 0 } = response.destroy();
