@@ -132,8 +132,8 @@ describe('a transaction', () => {
     },
   );
 
-  test('fails with an error before it fills a small heap', async () => {
-    const launcher = ['env', 'NODE_OPTIONS=--max-old-space-size=128'] as const;
+  test.each([64, 128])('fails with an error before it fills a heap of %d MB', async (size) => {
+    const launcher = ['env', `NODE_OPTIONS=--max-old-space-size=${size}`] as const;
     const [fitting, tooLarge] = await resultOf(launcher, 'small-heap.mjs');
     expect(fitting).toMatch(/\+PONG\s+\+OK\s+$/);
     expect(tooLarge).toMatch(/limited to \d+ arguments.*max-old-space-size.*\s+-EXECABORT/);

@@ -1,5 +1,5 @@
 /** The commands of a client between MULTI and EXEC. */
-import { getHeapStatistics } from 'node:v8';
+import { oldGenerationBytes } from '../../base/heap.ts';
 import { limits } from '../../base/limits.ts';
 import type { Request } from '../../commands/executor.ts';
 import { type Encoded, native } from '../../native/addon.ts';
@@ -13,11 +13,11 @@ import { type BoundCommand, databaseOf } from '../commands/connection-commands.t
 const ARRAY = '*'.charCodeAt(0);
 
 /**
- * The limit of the heap that each queued argument needs. An argument is an object on the heap, and with its copies
+ * The part of the old generation that each queued argument needs. An argument is an object on the heap, and with its copies
  * during `EXEC` takes up to half of this. A full heap would end the thread, or the application for an in-process client.
  */
 const HEAP_BYTES_PER_ARGUMENT = 1024;
-const ARGUMENTS_MAX = Math.floor(getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_ARGUMENT);
+const ARGUMENTS_MAX = Math.floor(oldGenerationBytes() / HEAP_BYTES_PER_ARGUMENT);
 /** A transaction of this length is accepted even if those of other clients have used up {@link ARGUMENTS_MAX}. */
 const SHORT_ARGUMENTS_MAX = 256;
 

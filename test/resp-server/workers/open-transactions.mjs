@@ -4,13 +4,13 @@
  */
 import { connect } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
-import { getHeapStatistics } from 'node:v8';
+import { oldGenerationBytes } from '../../../dist/base/heap.js';
 import { open } from '../../../dist/index.js';
 
 const store = await open({ resp: { port: 0 } });
 const ARGUMENTS = 100;
 const COMMAND = `DEL${' k'.repeat(ARGUMENTS - 1)}\r\n`;
-const longest = Math.floor(getHeapStatistics().heap_size_limit / 1024 / ARGUMENTS);
+const longest = Math.floor(oldGenerationBytes() / 1024 / ARGUMENTS);
 const sockets = [];
 
 /** Queues `count` commands, and resolves to the reply to the last command. */
