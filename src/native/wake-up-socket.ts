@@ -7,6 +7,7 @@
 import { Socket } from 'node:net';
 import { detached } from '../base/async-context.ts';
 import { HoldfastError, toHoldfastError } from '../base/errors.ts';
+import { checkPermission } from '../base/permissions.ts';
 import { setImmediate } from '../base/timers.ts';
 import { type Argument, type NativeHandle, native, type WaiterKind } from './addon.ts';
 import type { NativeSubscriber } from './addon-subscriber.ts';
@@ -74,7 +75,7 @@ class WakeUpSocket {
    * Adds a waiter for keys of one shard, and returns its id. See {@link NativeHandle.addWaiter} for `signature`.
    *
    * @throws HoldfastError `CLOSED`, `FAULTED`, `CROSSSLOT`; `BUSY` if there are too many waiters; `IO` if the socket
-   * cannot be opened.
+   * cannot be opened; `NOT_SUPPORTED` if the permission model denies it.
    */
   add(
     handle: NativeHandle,
@@ -130,6 +131,7 @@ class WakeUpSocket {
   }
 
   #open(): Socket {
+    checkPermission('net', 'the local socket that wakes blocked commands and subscribers');
     const [id, fd] = native.openWakeUpSocket();
     this.#id = id;
     const onWake = () => this.#schedule();

@@ -41,7 +41,8 @@ export function asFailure(error: unknown, name: string, tool?: Faulty): unknown 
   if (error instanceof HoldfastError || !isError(error) || !('code' in error)) return error;
   const place = name === '' ? '' : `${name}: `;
   if (error.code === 'ERR_OUT_OF_RANGE') return new RangeError(error.message);
-  const code = ownCode(error) ?? ('syscall' in error ? 'IO' : undefined);
+  const code =
+    ownCode(error) ?? ('syscall' in error || error.code === 'ERR_ACCESS_DENIED' ? 'IO' : undefined);
   return code === undefined ? error : new HoldfastError(code, `${place}${error.message}`, { cause: error });
 }
 

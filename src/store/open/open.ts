@@ -20,6 +20,7 @@ import { StoreEmitter } from '../monitoring/emitter.ts';
 import { Store } from '../store.ts';
 import { warnOfContainerStorage } from './container-storage.ts';
 import { OpenPromise } from './open-promise.ts';
+import { checkPermissions } from './permissions.ts';
 import { warnOfPrivateStore } from './private-store.ts';
 import { warnOfRelativePaths } from './relative-paths.ts';
 
@@ -104,6 +105,7 @@ export async function openStore(options: OpenOptions, isShared: boolean): Promis
   return Health.whileOpening(options, async () => {
     if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
     const checked = checkOpenOptions(options);
+    checkPermissions(checked);
     warnOfMissingValues(OPTIONS, options);
     warnOfPrivateStore(checked);
     warnOfRelativePaths(options, checked);
