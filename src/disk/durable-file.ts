@@ -16,7 +16,7 @@ import { dirname, resolve } from 'node:path';
 import { isBug } from '../base/bugs.ts';
 import { HoldfastError, internalError } from '../base/errors.ts';
 import { codeOf, messageOf } from '../base/kinds.ts';
-import { fsyncDirectorySync, isSameFile, renameSync, userId } from '../platform/files.ts';
+import { fsyncDirectorySync, isSameFile, renameSync, statIfPresent, userId } from '../platform/files.ts';
 import { checkDataDirectory } from '../platform/ownership.ts';
 import { mkdirPrivateSync, openPrivateSync } from '../platform/private-files.ts';
 
@@ -49,7 +49,7 @@ export function fileError(doing: string, path: string, cause: unknown): Holdfast
 /** Like `existsSync`, but throws `IO` if the answer is unknown. A denied or failed lookup must not count as a lost file. */
 export function isPresent(path: string): boolean {
   try {
-    return statSync(path, { throwIfNoEntry: false }) !== undefined;
+    return statIfPresent(path) !== undefined;
   } catch (error) {
     throw fileError('read', path, error);
   }
@@ -86,8 +86,16 @@ export function freeBytesOf(dir: string): number {
 }
 
 /** Some file systems in user space report no size at all, and count as unlimited. */
-export function freeBytesIn({ blocks, bavail, bsize }: StatsFs): number {
-  return blocks === 0 ? Number.POSITIVE_INFINITY : bavail * bsize;
+export function freeBytesIn(stats: StatsFs): number {
+  return stats.blocks === 0 ? Number.POSITIVE_INFINITY : stats.bavail * blockBytesIn(stats);
+}
+
+/**
+ * Returns the unit of the block counts. `bsize` is the preferred size of a transfer, which is much larger on some network
+ * and virtual file systems. It is only used if the runtime reports no `frsize`.
+ */
+export function blockBytesIn({ frsize, bsize }: StatsFs): number {
+  return frsize || bsize;
 }
 
 /** As {@link corrupt}, with a description that contains the path. */
@@ -162,7 +170,7 @@ function createMissing(path: string): void {
 }
 
 function isDirectory(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
+  return statIfPresent(path)?.isDirectory() ?? false;
 }
 
 /** An open file of a data directory. */

@@ -11,7 +11,7 @@ import { limits } from '../base/limits.ts';
 import { native } from '../native/addon.ts';
 import { type Writable, writeAll } from '../platform/new-file.ts';
 import { isDataDirectory } from '../platform/ownership.ts';
-import { freeBytesIn } from './durable-file.ts';
+import { blockBytesIn, freeBytesIn } from './durable-file.ts';
 
 /** The largest part of a file system that is kept free, so that a small volume still has room for saves. */
 const SHARE_MAX = 1 / 8;
@@ -38,8 +38,9 @@ export class Headroom {
     const { place, found } = await locate(resolve(path));
     if (!native.isLogDevice(String(found.dev)) && !(await isInDataDirectory(place, found.dev)))
       return new Headroom(place, 0);
-    const { blocks, bsize } = await statfs(place);
-    return new Headroom(place, Math.min(limits.logSegmentBytes, Math.floor(blocks * bsize * SHARE_MAX)));
+    const stats = await statfs(place);
+    const totalBytes = stats.blocks * blockBytesIn(stats);
+    return new Headroom(place, Math.min(limits.logSegmentBytes, Math.floor(totalBytes * SHARE_MAX)));
   }
 
   /** Whether `bytes` more can be written now. */

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { closeSync, existsSync, readdirSync, readSync, type Stats, statSync, utimesSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { attempt } from '../base/bugs.ts';
-import { removeLeftover } from '../platform/files.ts';
+import { removeLeftover, statIfPresent } from '../platform/files.ts';
 import { openPrivateSync } from '../platform/private-files.ts';
 import type { EntryId } from '../raft/types.ts';
 import { fileError, KnownDirectory, makeDirectory } from './durable-file.ts';
@@ -145,7 +145,7 @@ export class SnapshotFiles {
     const path = this.path(entryId);
     const sign = (text: string, isCertain: boolean) => ({ reason: `${path} ${text}`, isCertain });
     return attempt(() => {
-      const stats = statSync(path, { throwIfNoEntry: false });
+      const stats = statIfPresent(path);
       if (stats === undefined) return sign('is missing', true);
       if (this.#known?.path !== path) this.#known = isStamped(stats) ? { path, stats } : undefined;
       const { size = 0, mtimeMs } = this.#known?.stats ?? {};

@@ -7,6 +7,7 @@ import {
   renameSync as renameOnceSync,
   rmSync,
   type Stats,
+  statSync,
 } from 'node:fs';
 import { open, readFile, rename as renameOnce, stat, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -207,3 +208,15 @@ export async function pinDirectory(path: string): Promise<PinnedDirectory> {
 
 /** Returns the id of the user of this process. Windows has neither owners nor modes of this kind. */
 export const userId = (): number | undefined => process.geteuid?.();
+
+/**
+ * Returns `undefined` only if the file is missing. The option `throwIfNoEntry` also hides `ENOTDIR`, a path that leads
+ * through a file.
+ */
+export function statIfPresent(path: string): Stats | undefined {
+  try {
+    return statSync(path);
+  } catch (error) {
+    if (codeOf(error) !== 'ENOENT') throw error;
+  }
+}

@@ -3,6 +3,7 @@
  * `sudo node script.mjs`, the service could no longer open its own store. Symbolic links are refused too, because
  * the owner of the directory could use one to make root write anywhere.
  */
+
 import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
@@ -21,8 +22,9 @@ import { dirname, join } from 'node:path';
 import { attempt, rethrowBug } from '../base/bugs.ts';
 import { HoldfastError, ioError } from '../base/errors.ts';
 import { codeOf } from '../base/kinds.ts';
+import { checkPathPermission } from '../base/permissions.ts';
 import { native } from '../native/addon.ts';
-import { userId } from './files.ts';
+import { statIfPresent, userId } from './files.ts';
 import { openPrivate, openPrivateSync } from './private-files.ts';
 
 const ROOT = 0;
@@ -119,7 +121,7 @@ export function linkText(path: string): string {
  */
 export function checkDataDirectory(dir: string): void {
   try {
-    const found = statSync(dir, { throwIfNoEntry: false });
+    const found = statIfPresent(dir);
     if (!found?.isDirectory()) return;
     const writer = new Writer(dir);
     // A bind mount also belongs to another user, but only a directory that was made for a service is private.
@@ -187,6 +189,7 @@ export async function isDataDirectory(dir: string): Promise<boolean> {
  * @throws HoldfastError `IO`
  */
 export async function checkSavePath(path: string): Promise<void> {
+  checkPathPermission('write', path);
   const dir = dirname(path);
   if (!(await isDataDirectory(dir))) return;
   if ((await find(path))?.isSymbolicLink()) throw new HoldfastError('IO', linkText(path));
