@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { isBug } from '../base/bugs.ts';
 import { HoldfastError, postableBug } from '../base/errors.ts';
-import { isError } from '../base/kinds.ts';
+import { codeOf, isError } from '../base/kinds.ts';
 import { shortageOf } from '../base/shortage.ts';
 import { nextTurn as immediate } from '../base/timers.ts';
 import { ThreadLink } from '../native/thread-link.ts';
@@ -21,6 +21,7 @@ import {
   PIECES_AHEAD,
   WAITING,
 } from './jobs.ts';
+import { type OpenSource, openFile } from './source.ts';
 
 /** Size of a read. */
 const READ_BYTES = 128 * 1024;
@@ -35,6 +36,7 @@ export class Client {
   readonly #port: MessagePort;
   readonly #link: ThreadLink<JobCalls, CallerCalls>;
   readonly #ending = new AbortController();
+  readonly #released = Promise.withResolvers<void>();
   /** Number of chunks that may be sent before the next `more`. */
   #credit = PIECES_AHEAD;
 
@@ -52,6 +54,18 @@ export class Client {
     return this.#ending.signal;
   }
 
+  /** Resolves when the job ends, or first has to wait for others: for the reader of its chunks, or the writer of a pipe. */
+  get released(): Promise<void> {
+    return this.#released.promise;
+  }
+
+  /** Opens a source of the job. */
+  async open(path: string): Promise<OpenSource> {
+    const source = await openFile(path, { signal: this.signal });
+    if (source.total === undefined) this.#released.resolve();
+    return source;
+  }
+
   #cancel(): void {
     this.#ending.abort(new Cancelled());
   }
@@ -63,6 +77,7 @@ export class Client {
 
   async piece(bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
+    if (this.#credit === 0) this.#released.resolve();
     while (this.#credit === 0 && !this.signal.aborted) await once(this.#port, 'message');
     this.signal.throwIfAborted();
     this.#credit--;
@@ -72,6 +87,7 @@ export class Client {
   end(outcome: Outcome): void {
     this.#link.tell('end', outcome);
     this.#port.close();
+    this.#released.resolve();
   }
 }
 
@@ -96,7 +112,7 @@ export async function readAll(
     if (found.isFIFO()) throw new HoldfastError('IO', `${path}: it is a pipe`);
     let taken = 0;
     let reported = 0;
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       const bytesRead = readSync(file.fd, buffer, 0, buffer.length, null);
       isOver = bytesRead === 0;
       if (!isOver) await take(buffer.subarray(0, bytesRead));
@@ -113,9 +129,8 @@ export async function readAll(
 
 function failure(error: unknown, path: string | undefined): Outcome {
   if (error instanceof Cancelled) return { kind: 'cancelled' };
-  if (isBug(error)) return { kind: 'bug', bug: postableBug(error) };
-  if (!isError(error) || !('code' in error) || typeof error.code !== 'string') throw error;
-  const { code } = error;
+  if (isBug(error) || !isError(error)) return { kind: 'bug', bug: postableBug(error) };
+  const code = codeOf(error) ?? 'IO';
   if (error instanceof CorruptRdbError) {
     const { message, path, reason, offset } = error;
     return { kind: 'failed', code, message, fault: { path, reason, offset } };
@@ -126,19 +141,26 @@ function failure(error: unknown, path: string | undefined): Outcome {
   return { kind: 'failed', code: ownCode(error) ?? 'IO', message: `${place}${error.message}`, shortage };
 }
 
+type Run<O> = (order: O, client: Client) => Promise<unknown>;
+
 /**
  * Runs a job with `run`. Failures and bugs are sent to the caller as an {@link Outcome}.
+ *
+ * Resolves as soon as the job waits for others, so that the pool gives this thread the next job as well. Otherwise a loop
+ * over the chunks of one job that awaits another job would wait forever once all threads are taken.
  */
-export async function serve<O extends object>(
-  job: Job<O>,
-  run: (order: O, client: Client) => Promise<unknown> | unknown,
-): Promise<void> {
+export async function serve<O extends object>(job: Job<O>, run: Run<O>): Promise<void> {
   if (Atomics.compareExchange(job.state, 0, WAITING, BEGUN) !== WAITING) return job.port.close();
   const client = new Client(job.port);
+  void complete(job.order, client, run);
+  await client.released;
+}
+
+async function complete<O extends object>(order: O, client: Client, run: Run<O>): Promise<void> {
   try {
-    client.end({ kind: 'done', value: await run(job.order, client) });
+    client.end({ kind: 'done', value: await run(order, client) });
   } catch (error) {
     // Catch-all: the job rejects with it on the caller's thread.
-    client.end(failure(error, 'path' in job.order ? String(job.order.path) : undefined));
+    client.end(failure(error, 'path' in order ? String(order.path) : undefined));
   }
 }

@@ -19,6 +19,9 @@ export interface Work<O = unknown> {
   /** Path of a module. Its default export runs a {@link Job} with this `order`. */
   readonly module: string;
   readonly order: O;
+  /** The files that the job reads and writes. The caller's thread checks the application's permission for them. */
+  readonly reads: readonly string[];
+  readonly writes: readonly string[];
 }
 
 /** A job for a worker thread. `port` carries a `ThreadLink` between {@link CallerCalls} and {@link JobCalls}. */
@@ -38,7 +41,9 @@ export type RdbOrder =
 
 /** Work for `worker.ts`. */
 export function rdbWork(order: RdbOrder): Work<RdbOrder> {
-  return { module: fileURLToPath(new URL('./worker.js', import.meta.url)), order };
+  const module = fileURLToPath(new URL('./worker.js', import.meta.url));
+  // A join only reads and writes the temporary files of a save, which has checked its own path.
+  return { module, order, reads: order.kind === 'join' ? [] : [order.path], writes: [] };
 }
 
 /** A defect of a file. */

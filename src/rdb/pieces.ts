@@ -1,9 +1,11 @@
 /** Runs a job that returns its result in chunks. The thread is at most a few chunks ahead of the reader. */
+
 import { Waiters } from '../base/wait.ts';
+import { closedIfDropped } from './dropped.ts';
 import type { Work } from './jobs.ts';
 import { start } from './pool.ts';
 
-/** Iterates over the chunks of a job's result. Leaving the loop early cancels the job. */
+/** Iterates over the chunks of a job's result. Leaving the loop early cancels the job, and so does dropping the iterator. */
 export async function* pieces(
   work: Work,
   signal?: AbortSignal,
@@ -20,18 +22,20 @@ export async function* pieces(
   const ended = job.result.finally(put);
   // Catch-all: the error is thrown below, unless the reader has left the loop.
   ended.catch(() => {});
-  let complete = false;
+  const guard = closedIfDropped({ close: job.cancel });
   try {
     for (;;) {
       await reader.until(() => inbox.length > 0);
       const piece = inbox.shift();
       if (piece === undefined) break;
       job.more();
+      // The reader may never come back.
+      job.setKeepsAlive(false);
       yield piece;
+      job.setKeepsAlive(true);
     }
-    complete = true;
     await ended;
   } finally {
-    if (!complete) job.cancel();
+    await guard.close();
   }
 }

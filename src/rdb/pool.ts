@@ -4,14 +4,15 @@
 
 import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
-import { MessageChannel } from 'node:worker_threads';
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { detached } from '../base/async-context.ts';
 import { attempt } from '../base/bugs.ts';
 import { HoldfastError, internalError } from '../base/errors.ts';
 import { messageOf } from '../base/kinds.ts';
+import { checkPathPermission, checkPermission } from '../base/permissions.ts';
 import { shortageError } from '../base/shortage.ts';
-import { nextTurn } from '../base/timers.ts';
+import { clearTimeout, nextTurn, setTimeout } from '../base/timers.ts';
 import { deferred } from '../base/wait.ts';
 import { ThreadLink } from '../native/thread-link.ts';
 import { withoutPreloads } from '../native/threads.ts';
@@ -28,37 +29,71 @@ import {
 
 /** More threads would compete for the disk and the segment locks. */
 const THREADS_MAX = 4;
-/** How long an idle thread waits for a job. */
+/** How long the threads of an idle pool wait for a job. */
 const IDLE_MS = 1_000;
 
 /** Maximum number of threads in the pool, of native jobs at a time, and of threads that encode a save. */
 export const threadsMax = Math.min(availableParallelism(), THREADS_MAX);
 
-let pool: Piscina<Job, void> | undefined;
+/** The pool that takes new jobs. */
+let current: ThreadPool | undefined;
 
-function create(Pool: typeof Piscina): Piscina<Job, void> {
-  const created = new Pool<Job, void>({
-    minThreads: 0,
-    maxThreads: threadsMax,
-    ...withoutPreloads(),
-    idleTimeout: IDLE_MS,
-    // An idle thread then sleeps in its event loop, and can be ended at once.
-    atomics: 'disabled',
-    // A descriptor that is passed to a socket is closed by the socket. Node would report it as leaked.
-    trackUnmanagedFds: false,
-  });
-  // A thread can fail before it has a job, for example if it cannot load the addon. Without a listener, that
-  // would end the process. The pool is destroyed, its waiting jobs fail, and the next job creates a new pool.
-  created.on('error', (error: unknown) => {
-    if (pool === created) pool = undefined;
-    failures.set(created, error);
-    void created.destroy();
-  });
-  return created;
+/**
+ * A job that waits for its caller continues on its thread after Piscina's task has ended (see `serve`). Piscina considers
+ * that thread idle, so this class decides when the threads exit.
+ */
+class ThreadPool {
+  readonly #piscina: Piscina<Job, void>;
+  #jobs = 0;
+  #idleTimer: NodeJS.Timeout | undefined;
+  /** The error that ended the pool. */
+  #failure: unknown;
+
+  constructor(Pool: typeof Piscina) {
+    this.#piscina = new Pool<Job, void>({
+      minThreads: 0,
+      maxThreads: threadsMax,
+      ...withoutPreloads(),
+      idleTimeout: Number.POSITIVE_INFINITY,
+      // An idle thread then sleeps in its event loop, and can be ended at once.
+      atomics: 'disabled',
+      // A descriptor that is passed to a socket is closed by the socket. Node would report it as leaked.
+      trackUnmanagedFds: false,
+    });
+    // A thread can fail without a task, for example if it cannot load the addon. Without a listener, that
+    // would end the process. The pool is destroyed, its waiting jobs fail, and the next job creates a new pool.
+    this.#piscina.on('error', (error: unknown) => {
+      this.#failure = error;
+      this.#destroy();
+    });
+  }
+
+  /** Runs a job until its port has `closed`. Returns the error for a job that has sent no outcome by then. */
+  async run(module: string, job: Job, closed: Promise<void>): Promise<HoldfastError> {
+    this.#jobs++;
+    clearTimeout(this.#idleTimer);
+    try {
+      // @ts-expect-error Piscina infers this type from the last overload of `postMessage`, but passes a list.
+      await this.#piscina.run(job, { transferList: [job.port], filename: module });
+      await closed;
+      return poolError(this.#failure ?? 'it has exited');
+    } catch (error) {
+      // Catch-all: Piscina's errors have no code. A job reports its own bug as an outcome.
+      return poolError(this.#failure ?? error);
+    } finally {
+      if (--this.#jobs === 0) this.#idleTimer = setTimeout(() => this.#destroy(), IDLE_MS).unref();
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#piscina.close();
+  }
+
+  #destroy(): void {
+    if (current === this) current = undefined;
+    void this.#piscina.destroy();
+  }
 }
-
-/** The error that ended a pool. */
-const failures = new WeakMap<Piscina<Job, void>, unknown>();
 
 /** A running job. */
 export interface Running extends JobCalls {
@@ -66,6 +101,8 @@ export interface Running extends JobCalls {
    * The result. Rejects with a `HoldfastError` (`IO` if the thread fails), or with the reason of the signal.
    */
   readonly result: Promise<unknown>;
+  /** Sets whether the job keeps the process alive while it waits for its caller. At first, it does. */
+  setKeepsAlive(keepsAlive: boolean): void;
 }
 
 /** Starts a job. If `onProgress` throws, the job is cancelled, and its result rejects with the exception. */
@@ -100,8 +137,9 @@ export function start(
   };
   const settle = async (): Promise<unknown> => {
     signal?.throwIfAborted();
+    checkPermissions(work);
     signal?.addEventListener('abort', cancel, { once: true });
-    detached(() => run(work.module, { order: work.order, port: there, state })).catch(reject);
+    detached(() => run(work.module, { order: work.order, port: there, state }, here)).then(reject, reject);
     const outcome = await ended;
     if (outcome.kind === 'failed') throw failureOf(outcome);
     if (outcome.kind === 'bug') throw internalError(outcome.bug);
@@ -113,31 +151,32 @@ export function start(
     signal?.removeEventListener('abort', cancel);
     here.close();
   });
-  return { result, more: () => link.tell('more'), cancel };
+  const setKeepsAlive = (keepsAlive: boolean) => (keepsAlive ? here.ref() : here.unref());
+  return { result, more: () => link.tell('more'), cancel, setKeepsAlive };
+}
+
+function checkPermissions({ reads, writes }: Work): void {
+  checkPermission('worker', 'the threads that read RDB files');
+  for (const path of reads) checkPathPermission('read', path);
+  for (const path of writes) checkPathPermission('write', path);
 }
 
 /**
- * Runs a job on a thread of the pool. Rejects with `IO` if the thread cannot start, or ends early.
+ * Runs a job on a thread of the pool, like {@link ThreadPool.run}. `here` is the caller's end of the job's port.
  *
  * Creating the pool and its first thread blocks the event loop for several milliseconds, so other events are
  * processed in between.
  */
-async function run(module: string, job: Job): Promise<void> {
+async function run(module: string, job: Job, here: MessagePort): Promise<HoldfastError> {
+  const closed = new Promise<void>((resolve) => here.once('close', resolve));
   const { Piscina: Pool } = loadPiscina();
-  if (pool === undefined) {
+  if (current === undefined) {
     await nextTurn();
-    pool ??= create(Pool);
+    current ??= new ThreadPool(Pool);
     await nextTurn();
   }
-  pool ??= create(Pool);
-  const runner = pool;
-  try {
-    // @ts-expect-error Piscina infers this type from the last overload of `postMessage`, but passes a list.
-    await runner.run(job, { transferList: [job.port], filename: module });
-  } catch (error) {
-    // Catch-all: Piscina's errors have no code. A job reports its own bug as an outcome.
-    throw poolError(failures.get(runner) ?? error);
-  }
+  current ??= new ThreadPool(Pool);
+  return current.run(module, job, closed);
 }
 
 /** The pool or its thread has failed, which proves nothing about the file of the job. */
@@ -172,9 +211,9 @@ function failureOf({ code, message, fault, shortage }: Outcome & { kind: 'failed
   return new HoldfastError(code, message, { cause: shortage && shortageError(shortage) });
 }
 
-/** Ends the idle threads at once. Running jobs are completed first. */
+/** Ends the threads. Running jobs are completed first, but those that have had to wait for their caller fail. */
 export async function closePool(): Promise<void> {
-  const closing = pool;
-  pool = undefined;
+  const closing = current;
+  current = undefined;
   await closing?.close();
 }

@@ -9,10 +9,12 @@ import { isSharedArrayBuffer, isUint8Array } from 'node:util/types';
 import { logBug } from '../base/bugs.ts';
 import { HoldfastError } from '../base/errors.ts';
 import { isUrl } from '../base/kinds.ts';
+import { checkPermission } from '../base/permissions.ts';
 import { nextTurn } from '../base/timers.ts';
 import { untilAborted } from '../base/wait.ts';
 import { READ_WITHOUT_WAITING } from '../platform/files.ts';
 import { asFailure } from './corrupt.ts';
+import { closedIfDropped } from './dropped.ts';
 
 /** An RDB file: its path, its bytes, or a stream of chunks, such as a Readable or a socket. */
 export type RdbSource = string | URL | Uint8Array | AsyncIterable<Uint8Array>;
@@ -123,16 +125,30 @@ async function* pipeChunks(
   path: string,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  let socket: Socket | undefined;
   try {
     signal?.throwIfAborted();
+    checkPermission('net', 'the socket that reads a pipe');
     const fd = await promisify(openDescriptor)(path, READ_WITHOUT_WAITING);
-    socket = new Socket({ fd, readable: true, writable: false });
-    yield* impatient(socket, signal);
+    yield* socketChunks(new Socket({ fd, readable: true, writable: false }), signal);
   } catch (error) {
     throw asFailure(error, path);
+  }
+}
+
+/** The socket keeps the process alive only while the reader waits for a chunk. */
+async function* socketChunks(
+  socket: Socket,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const guard = closedIfDropped({ close: () => socket.destroy() });
+  try {
+    for await (const chunk of impatient(socket, signal)) {
+      socket.unref();
+      yield chunk;
+      socket.ref();
+    }
   } finally {
-    socket?.destroy();
+    await guard.close();
   }
 }
 
@@ -143,10 +159,11 @@ async function* fileChunks(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   try {
     const file = await open(path, 'r');
+    const guard = closedIfDropped(file);
     try {
       yield* readAhead(file, bytesMax, from);
     } finally {
-      await file.close();
+      await guard.close();
     }
   } catch (error) {
     throw asFailure(error, path);

@@ -9,7 +9,6 @@ import { openPrivate } from '../platform/private-files.ts';
 import { checkFrom } from './check.ts';
 import { type Client, readAll, serve } from './job-thread.ts';
 import type { Job, RdbOrder } from './jobs.ts';
-import { openFile } from './source.ts';
 
 async function requests(
   { path, options }: RdbOrder & { kind: 'requests' },
@@ -49,7 +48,7 @@ async function join(
 async function run(order: RdbOrder, client: Client): Promise<unknown> {
   if (order.kind === 'join') return join(order, client);
   if (order.kind === 'requests') return requests(order, client);
-  return checkFrom(await openFile(order.path, { signal: client.signal }), order.folder, client);
+  return checkFrom(await client.open(order.path), order.folder, client);
 }
 
 export default (job: Job<RdbOrder>): Promise<void> => serve(job, run);

@@ -1,8 +1,7 @@
 /** Jobs that are cancelled before a thread has time for them. */
-import { randomBytes } from 'node:crypto';
 import { Keyspace } from 'holdfast';
 import { afterAll, expect, test } from 'vitest';
-import { checkRdb, closePool, requests } from '../../dist/rdb/index.js';
+import { checkRdb, closePool } from '../../dist/rdb/index.js';
 import { threadsMax } from '../../dist/rdb/pool.js';
 import { Temporary } from './temporary.ts';
 
@@ -12,15 +11,15 @@ afterAll(() => temporary[Symbol.dispose]());
 
 test('an abort ends a check that waits for a thread', async () => {
   const path = temporary.path('long.rdb');
-  // More than a thread reads before its first pieces are taken.
   using keyspace = new Keyspace();
-  for (let n = 0; n < 40; n++) keyspace.set(`k${n}`, randomBytes(100_000));
+  keyspace.set('k', 'v');
   await keyspace.save(path);
-  const busy = Array.from({ length: threadsMax }, () => requests(path));
-  await Promise.all(busy.map((reader) => reader.next()));
+  const ended: string[] = [];
+  const busy = Array.from({ length: threadsMax }, () => checkRdb(path).then(() => ended.push('busy')));
   const abort = new AbortController();
   const check = checkRdb(path, { signal: abort.signal });
   abort.abort(new Error('enough'));
   await expect(check).rejects.toThrow('enough');
-  await Promise.all(busy.map((reader) => reader.return()));
+  expect(ended).toEqual([]);
+  await Promise.all(busy);
 });

@@ -1,4 +1,5 @@
 /** Opens the targets of RDB files. */
+
 import { open } from 'node:fs/promises';
 import type { Writable } from 'node:stream';
 import { logBug } from '../../base/bugs.ts';
@@ -6,6 +7,7 @@ import { HoldfastError } from '../../base/errors.ts';
 import { writerWithHeadroom } from '../../disk/log-headroom.ts';
 import { NewFile, ofFile } from '../../platform/new-file.ts';
 import { asFailure } from '../corrupt.ts';
+import { closedIfDropped } from '../dropped.ts';
 import { pathOf } from '../source.ts';
 
 /**
@@ -42,18 +44,19 @@ export async function openNewFile(path: string, signal: AbortSignal | undefined)
     await created.remove();
     throw error;
   });
+  const guard = closedIfDropped(file);
   const write = writerWithHeadroom(file, created.temporary, path);
   return {
     keeps: false,
     write: (chunk) => ofFile(path, () => write(chunk)),
     async commit() {
-      await ofFile(path, () => file.close());
+      await ofFile(path, () => guard.close());
       signal?.throwIfAborted();
       await created.commit();
     },
     async discard() {
       // The caller receives the original error, not one of these calls.
-      await file.close().catch(logBug);
+      await guard.close().catch(logBug);
       await created.remove();
     },
   };

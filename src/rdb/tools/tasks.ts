@@ -13,5 +13,10 @@ export type Task =
 
 /** Work for `worker.ts`. */
 export function toolWork(task: Task): Work<Task> {
-  return { module: fileURLToPath(new URL('./worker.js', import.meta.url)), order: task };
+  return { module: fileURLToPath(new URL('./worker.js', import.meta.url)), order: task, ...filesOf(task) };
+}
+
+function filesOf(task: Task): Pick<Work, 'reads' | 'writes'> {
+  if (task.tool === 'convert') return { reads: [task.from], writes: [task.to] };
+  return { reads: task.tool === 'diff' ? [task.before, task.after] : [task.path], writes: [] };
 }
