@@ -339,7 +339,7 @@ async function serve(reply: (response: ServerResponse, request: IncomingMessage)
   await once(server, 'listening');
   onTestFinished(() => void server.close().closeAllConnections());
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const connections = promisify(server.getConnections.bind(server));
+  const connections = () => promisify(server.getConnections).call(server);
   return { options: { archive: 's3://backups/production', endpoint }, connections };
 }
 
