@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 
@@ -70,6 +71,8 @@ async function main(dir, countPath) {
     writer.postMessage('close');
     return once(writer, 'exit');
   };
+  // Node.js starts the threads of libuv's pool with their first job, and keeps them.
+  await stat(dir);
   let first;
   for (const end of [close, (writer) => writer.terminate(), close]) {
     await end(await startWriter(shared));

@@ -68,6 +68,8 @@ describe('after close', () => {
       };
       const listeners = () => process.eventNames().map((name) => String(name) + process.listenerCount(name)).join();
       const files = () => readdirSync('/proc/self/fd').length;
+      // Node.js starts the threads of libuv's pool with their first job, and keeps them.
+      await process.getBuiltinModule('node:fs/promises').stat('.');
       const warm = await open({ dir: ${JSON.stringify(path)} + '/warm' });
       await warm.close();
       await settled(() => !isBusy());
