@@ -1,9 +1,11 @@
 /**
  * Parses blocking requests: their keys, their timeout, and the request to run when a key may have elements.
  */
+
 import { isUint8Array } from 'node:util/types';
+import { keptCopy } from '../../base/kept-bytes.ts';
 import type { Argument, ReplyValue, WaiterKind } from '../../native/addon.ts';
-import { copyArgv, type Request } from '../executor.ts';
+import type { Request } from '../executor.ts';
 
 /** Runs another command for the blocked client. */
 export type RunArgv = (argv: readonly Argument[]) => ReplyValue | Promise<ReplyValue>;
@@ -221,7 +223,12 @@ export function mayBlock({ name }: Request['command']): boolean {
  */
 export function parseBlocking(request: Request): BlockingRequest | undefined {
   const parse = PARSERS.get(request.command.name);
-  return parse?.({ ...request, argv: copyArgv(request.argv) });
+  // The caller may reuse its Buffers while the request waits.
+  return parse?.({ ...request, argv: request.argv.map(keptArgument) });
+}
+
+function keptArgument(argument: Argument): Argument {
+  return typeof argument === 'object' ? keptCopy(argument) : argument;
 }
 
 function positiveOf(argument: Argument | undefined): number | undefined {

@@ -1,5 +1,6 @@
 import { detached } from '../../base/async-context.ts';
 import { copyError, type HoldfastError, storeClosed } from '../../base/errors.ts';
+import { keptCopy } from '../../base/kept-bytes.ts';
 import { trueOrFalse } from '../../base/option-checks.ts';
 import { untilAborted } from '../../base/wait.ts';
 import type { Bytes } from '../../native/addon.ts';
@@ -43,7 +44,7 @@ export class Feeds {
     options: FeedOptions,
   ): Promise<Feed<Message<B>>> {
     checkOptions(topic === 'channel' ? 'subscribe' : 'psubscribe', options, []);
-    const names = pushAll([], given, `${topic}s`, bytes).map((name) => Buffer.from(name as Bytes));
+    const names = pushAll([], given, `${topic}s`, bytes).map((name) => keptCopy(Buffer.from(name as Bytes)));
     const start = async () => {
       this.#checkOpen(options);
       const source = this.#sources().messages({ topic, names, bytes: options.bytes ?? false });
@@ -55,7 +56,7 @@ export class Feeds {
   }
 
   changes<B extends Bulk>(given: Bytes, options: ChangesOptions): Promise<ChangeFeed<B>> {
-    const pattern = Buffer.from(bytes(given, 'pattern'));
+    const pattern = keptCopy(Buffer.from(bytes(given, 'pattern')));
     checkOptions('changes', options, ['after']);
     const progress = { position: options.after };
     if (options.after !== undefined && typeof options.after !== 'string') {

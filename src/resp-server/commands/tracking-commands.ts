@@ -1,5 +1,6 @@
 /** The subcommands of `CLIENT` for client-side caches. The errors are those of Redis. */
 
+import { keptCopy } from '../../base/kept-bytes.ts';
 import { TOO_MANY_SUBSCRIPTIONS } from '../../commands/feeds/sources.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import { prefixRefusal, TRACKING_REQUEST } from '../acl/gate.ts';
@@ -22,7 +23,7 @@ function parse(args: readonly Buffer[]): TrackingOptions | string {
     const value = name === 'prefix' || name === 'redirect' ? rest.next().value : undefined;
     if (FLAGS.includes(name)) options.flags.add(name);
     else if (value === undefined) return SYNTAX;
-    else if (name === 'prefix') options.prefixes.push(Buffer.from(value));
+    else if (name === 'prefix') options.prefixes.push(keptCopy(value));
     else {
       const error = parseRedirect(options, value);
       if (error !== undefined) return error;

@@ -6,6 +6,7 @@
 import type { Duplex } from 'node:stream';
 import type { HoldfastError } from '../../base/errors.ts';
 import { stopwatchMs } from '../../base/histogram.ts';
+import { keptCopy } from '../../base/kept-bytes.ts';
 import { limits } from '../../base/limits.ts';
 import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.ts';
 import { firstEvent } from '../../base/wait.ts';
@@ -66,7 +67,7 @@ export class Connection implements ClientConnection {
   /** Bytes of the replies that wait for an earlier one. */
   #waitingBytes = 0;
   /** A request that can only run after the pending ones. */
-  #deferred: readonly Buffer[] | undefined;
+  #deferred: Buffer[] | undefined;
   #output = '';
   /** Whether the client has closed its side of the connection. */
   #inputEnd = false;
@@ -322,6 +323,7 @@ export class Connection implements ClientConnection {
     const reply = this.#dispatcher.dispatch(argv);
     this.#deferred = reply === undefined ? argv : undefined;
     if (reply === undefined) return false;
+    if (this.#dispatcher.blocked) detachFromInput(argv);
     this.#addReply(reply, argv);
     if (this.#dispatcher.ended) this.#ended = true;
     // If the client had already closed its side, a blocking command makes a single attempt and does not wait.
@@ -356,7 +358,7 @@ export class Connection implements ClientConnection {
     return true;
   }
 
-  #nextRequest(): readonly Buffer[] | undefined {
+  #nextRequest(): Buffer[] | undefined {
     try {
       return this.#parser.next(this.#dispatcher.isAnonymous);
     } catch (thrown) {
@@ -490,4 +492,9 @@ export class Connection implements ClientConnection {
     for (const listener of this.#closeListeners.splice(0)) listener();
     this.#events.onClosed();
   }
+}
+
+/** Replaces the arguments of a blocked request by copies. It changes the array, to which several waiting steps refer. */
+function detachFromInput(argv: Buffer[]): void {
+  for (const [at, argument] of argv.entries()) argv[at] = keptCopy(argument);
 }

@@ -1,5 +1,6 @@
 /** What a user may do. `native/src/command/permissions.rs` checks requests, and describes the encoding. */
 
+import { keptCopy } from '../../base/kept-bytes.ts';
 import type { Request } from '../../commands/executor.ts';
 import { factOf } from '../../commands/facts.ts';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.ts';
@@ -46,7 +47,7 @@ function encodeSelectors(selectors: readonly Selector[], known: readonly Descrip
       ...channels.map((pattern) => `&${pattern}`),
     ].join(' ');
   });
-  return Buffer.from(lines.join('\n'), 'latin1');
+  return keptCopy(Buffer.from(lines.join('\n'), 'latin1'));
 }
 
 /** Converts a request of a light client to the request of Redis that needs the same permissions. */

@@ -20,6 +20,7 @@ const ITEMS: ReadonlyMap<number, number> = new Map([
 
 /** Size of the shortest item, the null of RESP3. */
 const ITEM_BYTES_MIN = 3;
+const NO_BYTES = Buffer.alloc(0);
 
 /** Limits for the replies of a server that may be broken, or may speak another protocol. */
 export interface ReplyLimits {
@@ -33,7 +34,7 @@ const ANY_SIZE: ReplyLimits = { lineBytesMax: Infinity, replyBytesMax: Infinity 
 export class ReplySplitter {
   readonly #limits: ReplyLimits;
   /** The received bytes are those between `#start` and `#end`. The rest is free capacity. */
-  #buffer: Buffer = Buffer.alloc(0);
+  #buffer: Buffer = NO_BYTES;
   #start = 0;
   #end = 0;
   /** Position of the next item of the current reply. It can be after `#end`. */
@@ -76,6 +77,7 @@ export class ReplySplitter {
     const reply = this.#buffer.subarray(this.#start, this.#next);
     this.#start = this.#next;
     this.#items = 1;
+    if (this.#start === this.#end) this.#dropReadBytes();
     return reply;
   }
 
@@ -85,6 +87,12 @@ export class ReplySplitter {
     const replies: Buffer[] = [];
     for (let reply = this.next(); reply !== undefined; reply = this.next()) replies.push(reply);
     return replies;
+  }
+
+  /** A short piece is a slice of the 64 KiB pool of `Buffer`. An idle connection must not keep all of that alive. */
+  #dropReadBytes(): void {
+    this.#buffer = NO_BYTES;
+    this.#start = this.#end = this.#next = 0;
   }
 
   /** The capacity at least doubles, so that the bytes of a long reply are copied only a few times. */

@@ -117,6 +117,7 @@ export class RequestParser {
     if (taken === undefined) return undefined;
     this.#position += taken.bytes;
     this.#minBytes = 1;
+    this.#dropReadInput();
     return taken;
   }
 
@@ -128,6 +129,12 @@ export class RequestParser {
    */
   next(isAnonymous = false): Buffer[] | undefined {
     this.#isAnonymous = isAnonymous;
+    const argv = this.#readRequest();
+    this.#dropReadInput();
+    return argv;
+  }
+
+  #readRequest(): Buffer[] | undefined {
     for (;;) {
       if (!this.#hasMinBytes()) return undefined;
       if (this.#argvLength > 0) {
@@ -135,7 +142,8 @@ export class RequestParser {
         if (this.#argv.length === this.#argvLength) return this.#take();
       } else {
         const argv = this.#readStart();
-        if (argv === undefined || argv.length > 0 || (isAnonymous && this.#argvLength === 0)) return argv;
+        if (argv === undefined || argv.length > 0 || (this.#isAnonymous && this.#argvLength === 0))
+          return argv;
       }
     }
   }
@@ -171,6 +179,13 @@ export class RequestParser {
     this.#pieceBytes -= bytes;
     this.#newPieces = Math.min(this.#newPieces, this.#pieces.length);
     return true;
+  }
+
+  /** A short piece is a slice of the 64 KiB pool of `Buffer`. An idle connection must not keep all of that alive. */
+  #dropReadInput(): void {
+    if (this.#position < this.#buffer.length) return;
+    this.#buffer = NO_INPUT;
+    this.#position = 0;
   }
 
   /** Sets `#minBytes`. Returns whether the bytes are already available. */
