@@ -18,7 +18,7 @@ const ENTRIES = {
 
 const OPTIONS = {
   entryPoints: Object.keys(ENTRIES).map((name) => join(ROOT, 'src', `${name}.ts`)),
-  tsconfig: join(ROOT, 'tsconfig.build.json'),
+  tsconfig: join(import.meta.dirname, 'tsconfig.json'),
   // `npm run check` reports errors of types, with the compiler that builds the package.
   skipErrorChecking: true,
   excludeInternal: true,

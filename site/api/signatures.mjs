@@ -9,7 +9,7 @@
 import { alternativesOf, compile, elementsOf, isOfFamily, isOptional, isOwnObject, print } from './types.mjs';
 
 const PRELUDE = `
-import type { Keyspace } from './index.js';
+import type { Keyspace } from './index.ts';
 export declare const keyspace: Keyspace;
 export declare const anything: never;
 export declare const parameters: {

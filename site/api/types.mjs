@@ -5,8 +5,8 @@ import { ROOT } from '../paths.mjs';
 
 /** This file exists only in memory. It is in `src`, so that it can import the sources. */
 const PROBE = join(ROOT, 'src', 'probe.ts');
-const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), ts.sys.readFile);
-const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, ROOT);
+const { config } = ts.readConfigFile(join(import.meta.dirname, 'tsconfig.json'), ts.sys.readFile);
+const { options } = ts.parseJsonConfigFileContent(config, ts.sys, import.meta.dirname);
 const parsed = new Map();
 
 /** Compiles `code`, and returns the checker and the type of each variable that `code` declares, by its name. */
