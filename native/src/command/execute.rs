@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 use std::sync::LazyLock;
 
 /// The keys of a request.
-pub type KeyList<'a> = SmallVec<[&'a [u8]; 4]>;
+pub type KeyList<'a> = SmallVec<&'a [u8], 4>;
 
 /// Maximum length of a command name.
 const NAME_BYTES_MAX: usize = 32;
@@ -95,7 +95,7 @@ impl Spec {
     /// The keys that a client-side cache tracks for a read. [`Spec::keys_of`] has none for a `SORT_RO` with patterns.
     pub fn tracked_keys<'a>(&self, argv: Args<'a>) -> KeyList<'a> {
         match self.name {
-            "sort_ro" => KeyList::from_slice(&argv[1..2]),
+            "sort_ro" => KeyList::from(&argv[1..2]),
             _ => self.keys_of(argv),
         }
     }

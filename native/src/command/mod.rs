@@ -100,7 +100,7 @@ pub enum FoundKeys {
     /// The request may access any key.
     All,
     /// The positions of the keys in `argv`.
-    At(SmallVec<[usize; 4]>),
+    At(SmallVec<usize, 4>),
 }
 
 /// One key, directly after the name.

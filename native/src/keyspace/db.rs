@@ -371,7 +371,7 @@ impl<'k> Db<'k> {
         let may_reclaim = |segment: &Segment| segment.next_due().is_some() || segment.has_hidden_fields();
         if !self.keyspace.follows_log() && self.segment(hash).is_some_and(may_reclaim) {
             let (now_ms, notifier) = (self.now_ms(), self.notifier());
-            let mut others: SmallVec<[u64; RECLAIMED_PER_WRITE]> = SmallVec::new();
+            let mut others: SmallVec<u64, RECLAIMED_PER_WRITE> = SmallVec::new();
             self.segment_mut(hash)
                 .reclaim(now_ms, RECLAIMED_PER_WRITE, notifier, |hash, removed| {
                     others.push(hash);

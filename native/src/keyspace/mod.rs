@@ -130,7 +130,7 @@ type Guard<'k> = MutexGuard<'k, Stripe>;
 enum LockedSegments<'k> {
     One(usize, Guard<'k>),
     /// In ascending order of segments.
-    Many(SmallVec<[(usize, Guard<'k>); 4]>),
+    Many(SmallVec<(usize, Guard<'k>), 4>),
     All(Vec<Guard<'k>>),
     /// None. [`Db::in_segment`] locks one segment at a time.
     None,
@@ -485,7 +485,7 @@ impl Keyspace {
         limit: usize,
         changed_keys: &mut Option<Box<ChangedKeys>>,
     ) -> (usize, i64) {
-        let mut taken: SmallVec<[RemovedEntry; cron::KEYS_AT_ONCE]> = SmallVec::new();
+        let mut taken: SmallVec<RemovedEntry, { cron::KEYS_AT_ONCE }> = SmallVec::new();
         // A running script has an earlier time, at which the keys still exist.
         let gate = (!self.follows_log()).then(|| self.lock_gate());
         let mut guard = self.lock(segment);

@@ -148,7 +148,7 @@ pub struct AppendReply {
 #[derive(Debug, PartialEq)]
 pub enum Message<'a> {
     /// Entries of the leader, without gaps.
-    Append(Append, SmallVec<[ReceivedEntry<'a>; 4]>),
+    Append(Append, SmallVec<ReceivedEntry<'a>, 4>),
     /// The reply of a follower.
     Reply(AppendReply),
 }
@@ -326,7 +326,7 @@ pub fn parse_message(body: &[u8]) -> Result<(Envelope, Message<'_>), Malformed> 
 #[derive(Debug, Default)]
 pub struct Proposal<'a> {
     /// The encoded batches, each with consecutive requests from one client session.
-    pub batches: SmallVec<[&'a [u8]; 2]>,
+    pub batches: SmallVec<&'a [u8], 2>,
     /// The session of the sender, or 0 if no batch belongs to it.
     pub session: SessionId,
 }

@@ -10,7 +10,7 @@ use std::f64::consts::LOG10_2;
 use std::fmt::{self, Write};
 
 /// A formatted value. Usual numbers need no allocation.
-pub type Text = SmallVec<[u8; 32]>;
+pub type Text = SmallVec<u8, 32>;
 
 /// 2^63, the first number that is too large for an `i64`.
 const SIGNED_END: f64 = -(i64::MIN as f64);
@@ -57,7 +57,7 @@ impl Conversion {
     /// Formats a string, for `%s`.
     pub fn string(&self, bytes: &[u8]) -> Text {
         let length = bytes.len().min(self.precision.unwrap_or(usize::MAX));
-        self.pad(b"", Text::from_slice(&bytes[..length]), false)
+        self.pad(b"", Text::from(&bytes[..length]), false)
     }
 
     /// Formats a number, for all other conversions. NaN has no sign, because processors differ in it.
@@ -66,7 +66,7 @@ impl Conversion {
             b'c' => {
                 // On x86-64, a number that is too large for an `int` becomes `i32::MIN`.
                 let code = i32::try_from(to_signed(number)).unwrap_or(i32::MIN);
-                return self.pad(b"", Text::from_slice(&[code as u8]), false);
+                return self.pad(b"", Text::from(&[code as u8]), false);
             }
             b'd' | b'i' => {
                 let integer = to_signed(number);
@@ -76,7 +76,7 @@ impl Conversion {
                 self.integer(b"0x", to_unsigned(number))
             }
             b'o' | b'u' | b'x' | b'X' => self.integer(b"", to_unsigned(number)),
-            _ if number.is_nan() => self.pad(self.plus, Text::from_slice(b"nan"), false),
+            _ if number.is_nan() => self.pad(self.plus, Text::from(b"nan"), false),
             _ => self.float(self.sign(number.is_sign_negative()), number.abs()),
         };
         if self.letter.is_ascii_uppercase() {
@@ -106,7 +106,7 @@ impl Conversion {
 
     fn float(&self, sign: &[u8], magnitude: f64) -> Text {
         if magnitude.is_infinite() {
-            return self.pad(sign, Text::from_slice(b"inf"), false);
+            return self.pad(sign, Text::from(b"inf"), false);
         }
         let precision = self.precision.unwrap_or(6);
         let (mut text, exponent) = match self.letter {
@@ -122,11 +122,11 @@ impl Conversion {
             text.pop();
         }
         if let Some(exponent) = exponent {
-            text.extend_from_slice(if exponent < 0 { b"e-" } else { b"e+" });
+            text.extend_from_slice_copy(if exponent < 0 { b"e-" } else { b"e+" });
             if exponent.abs() < 10 {
                 text.push(b'0');
             }
-            text.extend_from_slice(&decimal(exponent.unsigned_abs().into()));
+            text.extend_from_slice_copy(&decimal(exponent.unsigned_abs().into()));
         }
         self.pad(sign, text, true)
     }
@@ -148,7 +148,7 @@ impl Conversion {
     /// Puts a sign or `0x` before `text`, and fills the width.
     fn pad(&self, prefix: &[u8], mut text: Text, allows_zeros: bool) -> Text {
         if !prefix.is_empty() {
-            text.insert_from_slice(0, prefix);
+            text.insert_from_slice_copy(0, prefix);
         }
         let (at, filler) = match (self.is_left_aligned, self.pads_with_zeros && allows_zeros) {
             (true, _) => (text.len(), b' '),
@@ -204,7 +204,7 @@ fn fill_to(text: &mut Text, length: usize, at: usize, filler: u8) {
 }
 
 fn decimal(integer: u64) -> Text {
-    Text::from_slice(itoa::Buffer::new().format(integer).as_bytes())
+    Text::from(itoa::Buffer::new().format(integer).as_bytes())
 }
 
 /// Returns the digits of `magnitude * 10^places`, rounded to a whole number, if 128 bits suffice to calculate them exactly.
@@ -269,7 +269,7 @@ fn print(arguments: fmt::Arguments<'_>) -> Text {
     struct Writer(Text);
     impl Write for Writer {
         fn write_str(&mut self, part: &str) -> fmt::Result {
-            self.0.extend_from_slice(part.as_bytes());
+            self.0.extend_from_slice_copy(part.as_bytes());
             Ok(())
         }
     }

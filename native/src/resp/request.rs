@@ -6,7 +6,7 @@ use crate::value::STRING_BYTES_MAX;
 use smallvec::SmallVec;
 
 /// The arguments of a request, borrowed from its bytes.
-pub type Argv<'a> = SmallVec<[&'a [u8]; 8]>;
+pub type Argv<'a> = SmallVec<&'a [u8], 8>;
 
 /// Appends an encoded request.
 pub fn encode_request(args: &[&[u8]], out: &mut Vec<u8>) {

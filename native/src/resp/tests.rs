@@ -155,7 +155,7 @@ proptest! {
         for end in 0..bytes.len() {
             prop_assert_eq!(parse_request(&bytes[..end]), Ok(Progress::NeedMore));
         }
-        let expected = Argv::from_slice(&args);
+        let expected = Argv::from(&args[..]);
         prop_assert_eq!(parse_request(&bytes), Ok(Progress::Done(expected, bytes.len())));
     }
 

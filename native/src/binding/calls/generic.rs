@@ -27,7 +27,7 @@ pub fn permits<'a, 's>(
     handle: &Handle,
     shards: &'s [Arc<Registered>],
     keys: impl Fn() -> Option<KeyList<'a>>,
-) -> Result<Option<SmallVec<[Permit<'s>; 1]>>, Failure> {
+) -> Result<Option<SmallVec<Permit<'s>, 1>>, Failure> {
     let mut permits = SmallVec::new();
     for shard in shards {
         if shard.keyspace.is_faulted() {

@@ -293,7 +293,7 @@ pub struct Requests {
 }
 
 /// The arguments of one or more requests.
-pub type Argv<'a> = SmallVec<[&'a [u8]; 16]>;
+pub type Argv<'a> = SmallVec<&'a [u8], 16>;
 
 thread_local! {
     /// The buffers of the previous requests, for the next ones.

@@ -94,7 +94,7 @@ fn hmget(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 /// Returns the value of each field, or null. Fields can repeat, so the size of the reply is checked first.
 fn values_of(db: &Db<'_>, hash: Option<&HashValue>, fields: Args<'_>) -> CommandResult {
-    let found: SmallVec<[_; 16]> = fields.iter().map(|field| hash?.get(field)).collect();
+    let found: SmallVec<_, 16> = fields.iter().map(|field| hash?.get(field)).collect();
     db.check_reply(
         found
             .iter()

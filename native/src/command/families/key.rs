@@ -251,11 +251,11 @@ fn type_of(view: EntryView<'_>) -> &'static str {
 fn scan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let cursor = scan::cursor(argv[1])?;
     let mut type_name = None;
-    let mut rest: SmallVec<[&[u8]; 4]> = SmallVec::new();
+    let mut rest: SmallVec<&[u8], 4> = SmallVec::new();
     for option in argv[2..].chunks(2) {
         match option {
             [arg, name] if is_option(arg, "TYPE") => type_name = Some(*name),
-            others => rest.extend_from_slice(others),
+            others => rest.extend_from_slice_copy(others),
         }
     }
     let options = ScanOptions::parse(&rest)?;

@@ -68,7 +68,7 @@ pub fn reload(keyspace: &Keyspace) -> CommandResult {
 /// `OOM`, or `READONLY` if the keyspace follows a server. The key is unchanged.
 pub fn restore_loaded(keyspace: &Keyspace, loaded: LoadedKey) -> Result<(), Status> {
     keyspace.evict_for(&loaded)?;
-    let key = SmallVec::<[u8; 64]>::from_slice(loaded.key());
+    let key = SmallVec::<u8, 64>::from(loaded.key());
     let mut db = keyspace.db_for(&key);
     if db.upstream().is_followed() {
         return Err(READ_ONLY);

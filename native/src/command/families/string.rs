@@ -285,7 +285,7 @@ fn getex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 fn mget(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let found = argv[1..].iter().map(|key| db.string(key).unwrap_or_default());
-    let found: SmallVec<[_; 16]> = found.collect();
+    let found: SmallVec<_, 16> = found.collect();
     db.check_reply(found.iter().map(|value| value.map_or(0, <[u8]>::len)))?;
     let replies = found.iter().map(|value| value.map_or(Reply::Null, Reply::bulk));
     Ok(Reply::Array(replies.collect()))

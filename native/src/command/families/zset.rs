@@ -171,7 +171,7 @@ fn parse_add<'w, 'a>(args: &'w [&'a [u8]]) -> Result<(AddOptions, &'w [&'a [u8]]
 }
 
 /// Most requests have one pair and need no allocation.
-type Pairs<'a> = SmallVec<[(f64, &'a [u8]); 2]>;
+type Pairs<'a> = SmallVec<(f64, &'a [u8]), 2>;
 
 fn parse_pairs<'a>(args: &[&'a [u8]]) -> Result<Pairs<'a>, Status> {
     let pair = |&[score, member]: &[&'a [u8]; 2]| Ok((args::float(score)?, member));

@@ -39,7 +39,7 @@ fn run_and_measure(db: &mut Db<'_>, spec: &Spec, argv: Args<'_>, keys: Args<'_>)
     if grows {
         db.check_room(value_bytes)?;
     }
-    let mut keys = KeyList::from_slice(keys);
+    let mut keys = KeyList::from(keys);
     // A key can occur twice, as in `MSET a 1 a 2`, and must not be measured twice.
     keys.sort_unstable();
     keys.dedup();

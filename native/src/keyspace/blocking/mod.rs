@@ -35,7 +35,7 @@ use super::{Database, DatabaseKey, EntryView, KeyHasher, Keyspace, Listeners, SE
 use crate::nonblocking::{self, Scope};
 use parking_lot::Mutex;
 use queue::Queue;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
@@ -107,11 +107,11 @@ enum State {
 #[derive(Debug)]
 struct Waiter {
     kind: Kind,
-    keys: SmallVec<[DatabaseKey; 1]>,
+    keys: SmallVec<DatabaseKey, 1>,
     /// See [`Keyspace::add_waiter`].
     options: Box<[u8]>,
     /// The content of the keys at the start of the last attempt, for commands that read streams.
-    seen: SmallVec<[Found; 1]>,
+    seen: SmallVec<Found, 1>,
     socket: Arc<WakeupSocket>,
     state: State,
 }
@@ -401,7 +401,7 @@ impl Keyspace {
         });
         admitted.map_err(|_| TooManyWaiters)?;
         let blocked_clients = &self.blocked_clients;
-        let keys: SmallVec<[DatabaseKey; 1]> = keys.iter().map(|&key| (database, key.into())).collect();
+        let keys: SmallVec<DatabaseKey, 1> = keys.iter().map(|&key| (database, key.into())).collect();
         blocked_clients.count(self.hasher(), &keys, 1);
         let mut table = blocked_clients.table.lock();
         // Ids are assigned under the lock, so that they are in order of arrival.
@@ -438,7 +438,7 @@ impl Keyspace {
             return (0..keys.len()).collect();
         }
         let inspected = Scope::call().run(|| {
-            let found: SmallVec<[Found; 1]> = keys.iter().map(|key| self.find(key)).collect();
+            let found: SmallVec<Found, 1> = keys.iter().map(|key| self.find(key)).collect();
             let is_next = |name: Box<[u8]>| self.is_next_in_group(id, &keys, &name);
             (found, reason == Reason::First || group.is_none_or(is_next))
         });
@@ -448,7 +448,8 @@ impl Keyspace {
             self.blocked_clients.table.lock().wake(id);
             return Vec::new();
         }
-        let (found, is_due) = inspected.unwrap_or_else(|| (smallvec![Found::Nothing; keys.len()], true));
+        let (found, is_due) =
+            inspected.unwrap_or_else(|| (keys.iter().map(|_| Found::Nothing).collect(), true));
         let mut table = self.blocked_clients.table.lock();
         for (key, found) in keys.iter().zip(&found) {
             table.note_seen(key, *found);

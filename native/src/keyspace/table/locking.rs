@@ -62,7 +62,7 @@ impl Keyspace {
     }
 
     fn lock_keys(&self, keys: &[&[u8]]) -> LockedSegments<'_> {
-        let mut wanted: SmallVec<[usize; 8]> = keys.iter().map(|key| segment_of(self.hash_of(key))).collect();
+        let mut wanted: SmallVec<usize, 8> = keys.iter().map(|key| segment_of(self.hash_of(key))).collect();
         wanted.sort_unstable();
         wanted.dedup();
         let if_free = |&segment: &usize| Some((segment, self.segments[segment].0.try_lock()?));

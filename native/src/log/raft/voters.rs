@@ -16,7 +16,7 @@ impl Voters {
     /// Returns the highest index that a majority has reached. A membership change needs a majority of both sets.
     pub fn quorum_index(&self, reached_by: impl Fn(MemberId) -> Index) -> Index {
         let of_majority = |voters: &[MemberId]| {
-            let mut indexes: SmallVec<[Index; 8]> = voters.iter().map(|id| reached_by(*id)).collect();
+            let mut indexes: SmallVec<Index, 8> = voters.iter().map(|id| reached_by(*id)).collect();
             indexes.sort_unstable();
             indexes.iter().rev().nth(voters.len() / 2).copied()
         };

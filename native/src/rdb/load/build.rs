@@ -60,7 +60,7 @@ pub struct Builder {
 /// The sorted hashes of the names in a listpack that is being built. Searching the listpack itself for duplicates would
 /// take quadratic time.
 #[derive(Debug, Default)]
-struct PackedNames(SmallVec<[u32; 16]>);
+struct PackedNames(SmallVec<u32, 16>);
 
 impl PackedNames {
     /// Returns true if the name is certainly new.

@@ -22,7 +22,7 @@ pub struct Matcher<'a> {
     lua: Lua<'a>,
     text: &'a [u8],
     pattern: &'a [u8],
-    captures: SmallVec<[Capture; 8]>,
+    captures: SmallVec<Capture, 8>,
 }
 
 impl<'a> Matcher<'a> {

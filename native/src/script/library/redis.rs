@@ -80,7 +80,7 @@ fn with_request(lua: Lua<'_>, run: impl FnOnce(&[&[u8]]) -> Result<bool>) -> Res
         push_wrapped(lua, "err", text);
         Ok(false)
     };
-    let mut argv: SmallVec<[&[u8]; 16]> = SmallVec::new();
+    let mut argv: SmallVec<&[u8], 16> = SmallVec::new();
     for index in 1..=lua.top() {
         argv.push(match lua.value(index) {
             Value::String(bytes) => bytes,

@@ -127,7 +127,7 @@ fn values(value: u8, len: usize) -> u8 {
 }
 
 /// Appends a run. Does nothing if its length is 0.
-fn push_run(bytes: &mut SmallVec<[u8; 8]>, value: u8, len: usize) {
+fn push_run(bytes: &mut SmallVec<u8, 8>, value: u8, len: usize) {
     match (value, len) {
         (_, 0) => {}
         (0, len) => push_zeros(bytes, len),
@@ -187,7 +187,7 @@ pub(super) fn raise(
     if run.value >= value {
         return Raised::No;
     }
-    let mut split = SmallVec::<[u8; 8]>::new();
+    let mut split = SmallVec::<u8, 8>::new();
     push_run(&mut split, run.value, register - first);
     split.push(values(value, 1));
     push_run(&mut split, run.value, first + run.len - 1 - register);

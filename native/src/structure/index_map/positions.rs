@@ -7,7 +7,7 @@
 use crate::structure::chunks::Chunks;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// Average number of positions in a table above which a table splits. A table that is about to split can have
 /// twice as many, which fit into 4096 buckets.
@@ -24,7 +24,7 @@ const PLACE_BITS: u32 = 13;
 #[derive(Debug)]
 pub(super) struct Positions {
     /// Never empty.
-    tables: SmallVec<[HashTable<u32>; 1]>,
+    tables: SmallVec<HashTable<u32>, 1>,
     len: usize,
     /// Total size of the tables.
     table_bytes: usize,
@@ -50,7 +50,7 @@ impl Positions {
         let first = HashTable::with_capacity(positions.min(PER_TABLE));
         Positions {
             table_bytes: first.allocation_size(),
-            tables: smallvec![first],
+            tables: SmallVec::inline([first]),
             len: 0,
         }
     }

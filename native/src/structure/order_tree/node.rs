@@ -211,7 +211,7 @@ impl Child {
 
 #[derive(Debug)]
 pub(super) struct Branch {
-    pub(super) children: SmallVec<[Child; BRANCH_CHILDREN]>,
+    pub(super) children: SmallVec<Child, BRANCH_CHILDREN>,
 }
 
 impl Branch {

@@ -14,7 +14,7 @@ use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::geohash::{self, LATITUDE, LONGITUDE, Position};
 use crate::value::ZSetValue;
-use smallvec::smallvec;
+use smallvec::SmallVec;
 
 /// The source, and the destination of `STORE` or `STOREDIST`.
 const STORING: Keys = Keys::Found(storing_keys);
@@ -40,7 +40,7 @@ pub const COMMANDS: &[Spec] = &[
 
 /// If there are several destinations, the last one applies.
 fn storing_keys(argv: Args<'_>) -> FoundKeys {
-    let mut keys = smallvec![1];
+    let mut keys = SmallVec::inline([1]);
     let mut at = 5;
     while at + 1 < argv.len() {
         if args::is_option(argv[at], "STORE") || args::is_option(argv[at], "STOREDIST") {
