@@ -2,7 +2,7 @@
 //! time without one.
 
 use crate::heap;
-use parking_lot::{Condvar, Mutex};
+use crate::sync::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
@@ -80,13 +80,13 @@ fn run() {
     loop {
         if let Some((value, bytes)) = queue.values.pop_front() {
             queue.bytes -= bytes;
-            parking_lot::MutexGuard::unlocked(&mut queue, || {
+            MutexGuard::unlocked(&mut queue, || {
                 // The thread must survive a panic, or it would free nothing any more.
                 drop(catch_unwind(AssertUnwindSafe(|| drop(value))));
             });
             queue.freed += 1;
         } else if MORE.wait_for(&mut queue, IDLE_MAX).timed_out() && queue.values.is_empty() {
-            parking_lot::MutexGuard::unlocked(&mut queue, heap::return_free_memory);
+            MutexGuard::unlocked(&mut queue, heap::return_free_memory);
             if queue.values.is_empty() {
                 queue.running = false;
                 return;

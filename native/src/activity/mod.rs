@@ -9,8 +9,8 @@ pub use slow::{SlowCommand, SlowCommands, Spike, Thresholds};
 pub use traces::Traces;
 
 use crate::clock;
+use crate::sync::{Mutex, MutexGuard};
 use hashbrown::HashTable;
-use parking_lot::{Mutex, MutexGuard};
 use rapidhash::v3::rapidhash_v3;
 use std::collections::{BTreeMap, VecDeque};
 

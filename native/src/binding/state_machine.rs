@@ -17,11 +17,11 @@ use crate::nonblocking;
 use crate::state_machine::{
     ApplyError, Background, Clocks, EntryPayload, Outcomes, SessionId, StateMachine, Work,
 };
+use crate::sync::{Mutex, RwLock};
 use crate::version::{NEWEST, OLDEST};
 use napi::Env;
 use napi::bindgen_prelude::{Buffer, BufferSlice, Either, Null, Uint8ArraySlice};
 use napi_derive::napi;
-use parking_lot::{Mutex, RwLock};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -3,7 +3,7 @@
 use super::Device;
 use super::error::Result;
 use crate::log::Ms;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;

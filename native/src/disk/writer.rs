@@ -5,7 +5,7 @@ use super::shard_writer::ShardWriter;
 use super::{Device, Error, Location, Recovered, Shortage, Task, WriteOptions};
 use crate::log::{DiskQueue, Mailbox, Ms, Reads};
 use crate::queue::{Queue, Signal};
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

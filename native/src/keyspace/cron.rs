@@ -12,8 +12,8 @@
 
 use super::registry::Registered;
 use super::{Keyspace, SEGMENTS};
+use crate::sync::{Condvar, Mutex};
 use crate::{clock, heap};
-use parking_lot::{Condvar, Mutex};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Weak};

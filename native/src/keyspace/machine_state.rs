@@ -4,7 +4,7 @@ mod partial;
 
 use super::{DirtyKeys, Entry, Keyspace, PageView, segment_of};
 use crate::clock::boottime_ns;
-use parking_lot::RwLock;
+use crate::sync::RwLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 

@@ -3,7 +3,7 @@
 use super::{Keyspace, MachineState, cron};
 use crate::activity::Activity;
 use crate::heap;
-use parking_lot::RwLock;
+use crate::sync::RwLock;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
     use crate::command::execute_now;
     use crate::random::Rng;
-    use parking_lot::Mutex;
+    use crate::sync::Mutex;
 
     #[test]
     fn closed_ids_are_not_reused() {

@@ -4,8 +4,8 @@ use super::{Db, EntryView, Keyspace, LockedSegments, Scope, Statistics, table::s
 use crate::activity::Activity;
 use crate::clock::boottime_ns;
 use crate::script::{Catalog, Engine, PendingScripts, Script};
+use crate::sync::Mutex;
 use crate::value::Value;
-use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};

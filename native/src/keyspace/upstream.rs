@@ -1,7 +1,7 @@
 //! The state of a keyspace that follows a Redis server. With a log it is replicated, and exact snapshots contain it.
 
 use super::{Db, Keyspace};
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Whether a keyspace follows a Redis server, and its position in the command stream of that server.

@@ -5,7 +5,7 @@
 
 use super::{Entries, Entry, Fault, Index};
 use crate::queue::Signal;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::collections::VecDeque;
 use std::collections::vec_deque::Iter;
 use std::fmt;

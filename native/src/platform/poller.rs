@@ -1,9 +1,9 @@
 //! Unix domain sockets for a thread without an event loop. Only Linux needs them, because only Linux has
 //! `shared_memory.rs`. `no_poller.rs` replaces this file on other systems.
 
+use crate::sync::Mutex;
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Registry, Token, Waker};
-use parking_lot::Mutex;
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::fd::{AsRawFd, BorrowedFd};

@@ -9,7 +9,7 @@ use super::{convert, library};
 use crate::nonblocking;
 use crate::reply::Reply;
 use crate::status::Status;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::cell::RefCell;
 
 /// The shared state collects garbage when it has doubled, and grown by this size in addition.

@@ -1,7 +1,7 @@
 //! A thread that executes jobs for callers with a time limit.
 
 use crate::number::reset_float_mode;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};

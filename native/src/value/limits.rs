@@ -6,7 +6,7 @@
 //! Limits can change. A collection receives those of its keyspace before each write, and keeps its encoding
 //! until then. So its earlier limits have no effect, and snapshots do not need them.
 
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::ops::Deref;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU16, Ordering};

@@ -3,6 +3,7 @@
 //! They are one program, because each further program would compile the shared modules and link the crate again.
 
 mod disk;
+mod fairness;
 mod hammer;
 mod instant;
 mod log;

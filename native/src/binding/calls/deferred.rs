@@ -1,8 +1,8 @@
 //! Deferred reads: those that gave up on the calling thread (see [`crate::nonblocking`]), and run on a reader thread.
 //!
 //! The lease is checked when a read is queued. That suffices, because the keyspace only gets newer while the read
-//! waits. The reader thread sleeps on the locks, which are eventually fair, so a stream of writes cannot starve it.
-//! Rule G10 orders the read with its caller's later calls. The reply returns through the mailbox.
+//! waits. The reader thread sleeps on the locks, which are eventually fair (see [`crate::sync`]), so a stream of writes
+//! cannot starve it. Rule G10 orders the read with its caller's later calls. The reply returns through the mailbox.
 
 use super::generic::{all_keys, permits, shards_of};
 use super::handle::{Call, Handle, add_function, keyspaces};

@@ -1,8 +1,8 @@
 //! The file systems on which this process has seen a data directory (rule S14). The list is native because every thread
 //! that writes a save needs it.
 
+use crate::sync::Mutex;
 use napi_derive::napi;
-use parking_lot::Mutex;
 use std::collections::BTreeSet;
 
 static DEVICES: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());

@@ -2,9 +2,9 @@
 //! loaded while it arrives. The calls of JavaScript never wait.
 
 use crate::binding::runtime::guard::finalize;
+use crate::sync::{Condvar, Mutex};
 use napi::bindgen_prelude::Uint8Array;
 use napi_derive::napi;
-use parking_lot::{Condvar, Mutex};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;

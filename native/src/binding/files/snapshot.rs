@@ -12,9 +12,9 @@ use crate::rdb::WriteOptions;
 use crate::rdb::write::{
     Snapshot, SnapshotError, Step, ThreadKind, VERSIONS, save, save_in_place, write_pieces,
 };
+use crate::sync::Mutex;
 use napi::bindgen_prelude::{Either, Either4, Uint8Array};
 use napi_derive::napi;
-use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};

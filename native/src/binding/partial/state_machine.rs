@@ -8,10 +8,10 @@ use crate::clock::boottime_ns;
 use crate::keyspace::Keyspace;
 use crate::state_machine::partial::{Pace, execute_reads};
 use crate::state_machine::{Outcomes, SessionId};
+use crate::sync::Mutex;
 use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either, Uint8ArraySlice};
 use napi_derive::napi;
-use parking_lot::Mutex;
 use std::time::Duration;
 
 /// After this time, the thread for reads returns its outcomes, so that the reads of other processes get their turn.

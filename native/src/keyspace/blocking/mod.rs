@@ -33,7 +33,7 @@ pub use wakeup_socket::WakeupSocket;
 
 use super::{Database, DatabaseKey, EntryView, KeyHasher, Keyspace, Listeners, SEGMENTS, segment_of};
 use crate::nonblocking::{self, Scope};
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use queue::Queue;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

@@ -7,7 +7,7 @@ use super::ready_queue::ReadyQueue;
 use crate::clock::boottime_ns;
 use crate::keyspace::cron;
 use crate::platform::{ReadEnd, Waker};
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;

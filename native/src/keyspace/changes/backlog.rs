@@ -4,7 +4,7 @@ use crate::keyspace::Database;
 use crate::keyspace::changes::broker::Inbox;
 use crate::lazy_free::drop_lazily;
 use crate::resp::encode_request;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -8,7 +8,7 @@ pub use terms::{TermStart, Terms};
 
 use crate::keyspace::changes::broker::Inbox;
 use crate::keyspace::changes::partial;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;

@@ -5,7 +5,7 @@
 //! standby for a key that the script has yet to write. So whatever delivers one of them calls [`ScriptPage::reveal`] first.
 
 use crate::keyspace::{DirtyKeys, PageView};
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 

@@ -2,7 +2,7 @@
 
 use super::{CommitPage, DirtyKeys, Intent, Intents, Keyspace};
 use crate::platform::SharedMemory;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::io;
 use std::sync::Arc;
 use twox_hash::XxHash3_64;

@@ -10,7 +10,7 @@ use crate::keyspace::SEGMENTS;
 use crate::keyspace::cron;
 use crate::keyspace::memory::access::Tracking;
 use crate::keyspace::table::stripe::Stripe;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicIsize, AtomicUsize, Ordering};
 

@@ -11,7 +11,7 @@ use super::access::{self, Tracking};
 use super::usage::{Usage, access_bits, usage_of};
 use crate::keyspace::table::segment::{DEPTH_MAX, SEGMENT_BITS};
 use crate::keyspace::{DATABASES, Database, Entry, Guard, Keyspace, Segment, segment_of};
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 

@@ -6,7 +6,7 @@ use crate::clock;
 use crate::keyspace::table::segment::Segment;
 use crate::keyspace::{Database, Entry, EntryView, Keyspace, drop_entry};
 use crate::lazy_free::{BACKGROUND_BYTES_MIN, drop_lazily};
-use parking_lot::{Condvar, Mutex};
+use crate::sync::{Condvar, Mutex};
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::Arc;

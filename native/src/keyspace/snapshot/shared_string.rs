@@ -1,7 +1,7 @@
 //! A long string that a snapshot reads without a copy under the segment lock.
 
 use crate::keyspace::Entry;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Range;
 

@@ -1,7 +1,7 @@
 //! The hash function for keys.
 
 use crate::structure::index_map;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use rapidhash::v3::{RapidSecrets, rapidhash_v3_seeded};
 use std::collections::HashSet;
 use std::hash::BuildHasher;

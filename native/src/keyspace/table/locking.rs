@@ -9,7 +9,7 @@
 
 use crate::keyspace::{Db, Guard, Keyspace, LockedSegments, SEGMENTS, Scope, segment_of, table::spin_lock};
 use crate::nonblocking;
-use parking_lot::ReentrantMutexGuard;
+use crate::sync::ReentrantMutexGuard;
 use smallvec::SmallVec;
 use std::time::Duration;
 

@@ -7,7 +7,7 @@
 
 use crate::nonblocking;
 use crate::structure::prefetch;
-use parking_lot::{Mutex, MutexGuard};
+use crate::sync::{Mutex, MutexGuard};
 use std::hint::spin_loop;
 use std::time::{Duration, Instant};
 

@@ -5,7 +5,7 @@ use super::partition::{Counts, PartitionBuilder};
 use crate::keyspace::{KeyReceiver, StagingPlan, StagingTable};
 use crate::number::reset_float_mode;
 use crate::rdb::RdbError;
-use parking_lot::{Condvar, Mutex, MutexGuard};
+use crate::sync::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::panic::resume_unwind;
 use std::sync::Arc;

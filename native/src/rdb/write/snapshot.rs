@@ -27,7 +27,7 @@ use crate::keyspace::{Database, Keyspace};
 use crate::rdb::checksum::Checksum;
 use crate::rdb::format;
 use crate::rdb::scripts::encode_catalog;
-use parking_lot::{Condvar, Mutex, MutexGuard};
+use crate::sync::{Condvar, Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -16,7 +16,7 @@
 //! takes two thirds of the time of encoding. The file becomes larger, and the writers get that time.
 
 use crate::clock;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::thread;

@@ -12,7 +12,7 @@ use holdfast::log::{
 };
 use holdfast::state_machine::{Outcomes, SessionId};
 use holdfast::version;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{FairMutex as Mutex, FairMutexGuard as MutexGuard};
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind::WouldBlock, Read, Write};
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use crate::keyspace::blocking::{WaiterId, WakeupSocket, next_waiter_id};
 use crate::resp::encode_request;
-use parking_lot::Mutex;
+use crate::sync::Mutex;
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::Arc;

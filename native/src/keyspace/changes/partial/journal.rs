@@ -2,7 +2,7 @@
 
 use super::item::Item;
 use crate::keyspace::changes::broker::Inbox;
-use parking_lot::{Mutex, MutexGuard};
+use crate::sync::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
