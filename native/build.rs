@@ -39,10 +39,23 @@ fn compile_lua() {
     lua_src::Build::new().build(lua_src::Lua51).print_cargo_metadata();
 }
 
+/// cargo reads `.cargo/config.toml` only from the working directory and its parents. An addon that was built without
+/// that file would crash the processes that its application spawns.
+#[cfg(feature = "node")]
+fn require_mimalloc_options() {
+    println!("cargo:rerun-if-env-changed=MIMALLOC_DEFINES");
+    if !std::env::var("MIMALLOC_DEFINES").is_ok_and(|defines| defines.contains("MI_NO_PTHREAD_ATFORK=1")) {
+        println!(
+            "cargo::error=the addon needs the options in .cargo/config.toml: run cargo inside the repository"
+        );
+    }
+}
+
 fn main() {
     compile_lua();
     #[cfg(feature = "node")]
     {
+        require_mimalloc_options();
         napi_build::setup();
         // A worker thread that ends may unload the addon while one of its background threads is still running.
         if std::env::var("CARGO_CFG_TARGET_OS").is_ok_and(|os| os == "linux") {

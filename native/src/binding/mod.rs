@@ -27,7 +27,7 @@ mod state_machine;
 mod subscriber;
 mod test_time;
 
-use crate::{heap, platform};
+use crate::platform;
 use napi::bindgen_prelude::{Env, JsValue, Object};
 use napi_derive::napi;
 
@@ -35,7 +35,6 @@ use napi_derive::napi;
 #[napi(module_exports, catch_unwind)]
 pub fn register(exports: Object<'_>, env: Env) -> napi::Result<()> {
     platform::stay_loaded();
-    heap::leave_main_heap();
     let added = exports::add_all(env.raw(), exports.raw());
     added.map_err(|failure| napi::Error::from_reason(format!("{failure:?}")))
 }
