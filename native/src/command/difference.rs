@@ -3,6 +3,7 @@
 use crate::keyspace::Db;
 use crate::status::Status;
 use crate::value::{Element, SetValue};
+use std::fmt::NumBuffer;
 
 /// Whether one pass over all inputs is cheaper than a lookup of each member of the first input in each other input.
 /// The arguments are their lengths. This is Redis's heuristic, because it affects the encoding of a stored set.
@@ -22,7 +23,7 @@ pub fn excluded<'d>(
     in_first: impl Fn(&[u8]) -> bool,
 ) -> Result<SetValue, Status> {
     let mut excluded = SetValue::table();
-    let mut buffer = itoa::Buffer::new();
+    let mut buffer = NumBuffer::new();
     for member in members {
         let member = member.as_bytes(&mut buffer);
         db.charge_lookup(member.len())?;

@@ -12,6 +12,7 @@ use crate::random::Rng;
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::version::LOCAL;
+use std::fmt::NumBuffer;
 
 /// Bits of a SCAN cursor that contain the number of the shard. The whole cursor is an exact double.
 const SHARD_BITS: u32 = f64::MANTISSA_DIGITS - SCAN_CURSOR_BITS;
@@ -154,9 +155,9 @@ fn scan_over(spec: &Spec, shards: &[&Keyspace], database: Database, argv: Args<'
     let Some(keyspace) = shards.get(shard) else {
         return scan::reply(0, Vec::new());
     };
-    let mut buffer = itoa::Buffer::new();
+    let mut buffer = NumBuffer::new();
     let mut inner = argv.to_vec();
-    inner[1] = buffer.format(position).as_bytes();
+    inner[1] = position.format_into(&mut buffer).as_bytes();
     let Reply::Array(mut parts) = execute_resolved(spec, keyspace, database, &inner)? else {
         return Ok(Reply::Null);
     };
@@ -169,7 +170,7 @@ fn scan_over(spec: &Spec, shards: &[&Keyspace], database: Database, argv: Args<'
         0 => join_cursor(shard + 1, 0),
         position => join_cursor(shard, position),
     };
-    parts[0] = Reply::bulk(itoa::Buffer::new().format(next).as_bytes());
+    parts[0] = Reply::bulk(next.format_into(&mut NumBuffer::new()).as_bytes());
     Ok(Reply::Array(parts))
 }
 

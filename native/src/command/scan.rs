@@ -6,6 +6,7 @@ use crate::keyspace::{Db, ELEMENT_STEPS};
 use crate::nonblocking;
 use crate::reply::Reply;
 use crate::status::Status;
+use std::fmt::NumBuffer;
 
 /// Number of elements that a call visits without `COUNT`.
 const COUNT_DEFAULT: usize = 10;
@@ -135,7 +136,7 @@ pub fn cursor(arg: &[u8]) -> Result<u64, Status> {
 
 /// The reply: the next cursor and the elements.
 pub fn reply(cursor: u64, found: Vec<Reply>) -> CommandResult {
-    let cursor = itoa::Buffer::new().format(cursor).as_bytes().to_vec();
+    let cursor = cursor.format_into(&mut NumBuffer::new()).as_bytes().to_vec();
     Ok(Reply::Array(vec![Reply::Bulk(cursor), Reply::Array(found)]))
 }
 

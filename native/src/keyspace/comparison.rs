@@ -13,6 +13,7 @@ use crate::clock::boottime_ns;
 use crate::value::stream::{Group, StreamId};
 use crate::value::{Element, HashValue, SetValue, StreamValue, Value};
 use rapidhash::v3::rapidhash_v3;
+use std::fmt::NumBuffer;
 
 /// A comparison starts no further key after this work, and a value is divided if it needs more by itself.
 /// The unit is the time to hash one byte.
@@ -120,7 +121,7 @@ impl ElementDigest {
     }
 
     fn text(&mut self, element: Element<'_>) -> &mut Self {
-        self.bytes(element.as_bytes(&mut itoa::Buffer::new()))
+        self.bytes(element.as_bytes(&mut NumBuffer::new()))
     }
 }
 
@@ -220,7 +221,7 @@ impl ValueDigest {
         }
         let field_at = |rank| {
             let (name, value) = hash.nth(rank)?;
-            let expiry = || hash.expiry(name.as_bytes(&mut itoa::Buffer::new())).flatten();
+            let expiry = || hash.expiry(name.as_bytes(&mut NumBuffer::new())).flatten();
             Some((name, value, hash.has_expiries().then(expiry).flatten()))
         };
         self.ranked(hash.len(), |rank| (rank..hash.len()).map_while(field_at), add)

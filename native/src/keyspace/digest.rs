@@ -7,6 +7,7 @@ use super::{Db, EntryView, Keyspace, SEGMENTS};
 use crate::value::stream::{Group, StreamId};
 use crate::value::{Element, StreamValue, Value};
 use rapidhash::v3::{RapidSecrets, rapidhash_v3_seeded};
+use std::fmt::NumBuffer;
 
 const LOW: RapidSecrets = RapidSecrets::seed(0x686f_6c64);
 const HIGH: RapidSecrets = RapidSecrets::seed(0x6661_7374);
@@ -22,7 +23,7 @@ fn part(buffer: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 fn element(buffer: &mut Vec<u8>, element: Element<'_>) {
-    part(buffer, element.as_bytes(&mut itoa::Buffer::new()));
+    part(buffer, element.as_bytes(&mut NumBuffer::new()));
 }
 
 fn sum(parts: impl Iterator<Item = u128>) -> u128 {

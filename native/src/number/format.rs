@@ -1,6 +1,7 @@
 //! Formats doubles as Redis 8.8 does.
 
 use super::printf::with_general;
+use std::fmt::NumBuffer;
 use std::fmt::Write;
 
 /// Integers up to this size are printed with all digits.
@@ -21,7 +22,7 @@ pub fn format_double(value: f64) -> String {
         };
     }
     if value.abs() <= PLAIN_INTEGER_MAX && value == value.trunc() {
-        return itoa::Buffer::new().format(value as i64).into();
+        return (value as i64).format_into(&mut NumBuffer::new()).into();
     }
     format_shortest(value)
 }

@@ -7,6 +7,7 @@
 
 use smallvec::SmallVec;
 use std::f64::consts::LOG10_2;
+use std::fmt::NumBuffer;
 use std::fmt::{self, Write};
 
 /// A formatted value. Usual numbers need no allocation.
@@ -166,7 +167,7 @@ pub fn with_general<T>(number: f64, digits: u32, read: impl FnOnce(&[u8]) -> T) 
     let integer = number as i64;
     // The bits differ for -0, which keeps its sign.
     if (integer as f64).to_bits() == number.to_bits() && integer.unsigned_abs() < 10u64.pow(digits) {
-        return read(itoa::Buffer::new().format(integer).as_bytes());
+        return read(integer.format_into(&mut NumBuffer::new()).as_bytes());
     }
     let conversion = Conversion {
         precision: Some(digits as usize),
@@ -204,7 +205,7 @@ fn fill_to(text: &mut Text, length: usize, at: usize, filler: u8) {
 }
 
 fn decimal(integer: u64) -> Text {
-    Text::from(itoa::Buffer::new().format(integer).as_bytes())
+    Text::from(integer.format_into(&mut NumBuffer::new()).as_bytes())
 }
 
 /// Returns the digits of `magnitude * 10^places`, rounded to a whole number, if 128 bits suffice to calculate them exactly.

@@ -5,6 +5,7 @@ use super::format::{COMPRESSED, STRING_BYTES_MAX};
 use super::lzf;
 use crate::value::Element;
 use std::borrow::Cow;
+use std::fmt::NumBuffer;
 
 /// Why a record cannot be read.
 #[derive(Debug)]
@@ -41,7 +42,7 @@ impl Text<'_> {
     pub fn size(&self) -> usize {
         match self {
             Text::Bytes(bytes) => bytes.len(),
-            Text::Int(n) => itoa::Buffer::new().format(*n).len(),
+            Text::Int(n) => n.format_into(&mut NumBuffer::new()).len(),
         }
     }
 }
@@ -271,7 +272,7 @@ impl<'a> Cursor<'a> {
     pub fn bytes(&mut self) -> Parsed<Cow<'a, [u8]>> {
         Ok(match self.text()? {
             Text::Bytes(bytes) => bytes,
-            Text::Int(n) => Cow::Owned(itoa::Buffer::new().format(n).as_bytes().to_vec()),
+            Text::Int(n) => Cow::Owned(n.format_into(&mut NumBuffer::new()).as_bytes().to_vec()),
         })
     }
 }

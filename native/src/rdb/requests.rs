@@ -11,6 +11,7 @@ use super::{Feature, UnsupportedKeys};
 use crate::keyspace::slot::slot_of;
 use crate::keyspace::{DATABASE_PREFIX, Database};
 use crate::resp::encode_request;
+use std::fmt::NumBuffer;
 
 /// The version in payloads from a `VALKEY` file: its types are those of version 11. The exception is a hash
 /// with expiring fields, which needs the version of the file.
@@ -208,21 +209,24 @@ impl Requests {
             }
             (Err(reason), None) => return self.refuse("ERR", reason),
         };
-        let (mut ttl, mut usage) = (itoa::Buffer::new(), itoa::Buffer::new());
+        let (mut ttl, mut usage) = (NumBuffer::new(), NumBuffer::new());
         let mut args: Vec<&[u8]> = vec![
             b"RESTORE",
             &self.key,
-            ttl.format(self.expire_at_ms).as_bytes(),
+            self.expire_at_ms.format_into(&mut ttl).as_bytes(),
             &payload,
             b"ABSTTL",
             b"REPLACE",
         ];
         if let Some((name, amount)) = self.usage {
-            args.extend([name, usage.format(amount).as_bytes()]);
+            args.extend([name, amount.format_into(&mut usage).as_bytes()]);
         }
-        let mut number = itoa::Buffer::new();
+        let mut number = NumBuffer::new();
         if self.database != 0 {
-            args.splice(..0, [DATABASE_PREFIX, number.format(self.database).as_bytes()]);
+            args.splice(
+                ..0,
+                [DATABASE_PREFIX, self.database.format_into(&mut number).as_bytes()],
+            );
         }
         put_record(&mut self.out, slot_of(&self.key), &args);
         self.stats.keys += 1;

@@ -3,6 +3,7 @@
 use super::{Malformed, Progress};
 use crate::heap;
 use crate::number::int;
+use std::fmt::NumBuffer;
 
 /// Maximum length of a line with a number: a sign, twenty digits, a fraction and an exponent.
 const NUMBER_LINE_BYTES_MAX: usize = 64;
@@ -109,7 +110,7 @@ impl<'a> Cursor<'a> {
 /// Appends a type byte, a number and a CRLF.
 pub(super) fn push_header(out: &mut Vec<u8>, kind: u8, number: i64) {
     out.push(kind);
-    out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
+    out.extend_from_slice(number.format_into(&mut NumBuffer::new()).as_bytes());
     out.extend_from_slice(b"\r\n");
 }
 

@@ -2,6 +2,7 @@
 
 use crate::heap;
 use std::borrow::Cow;
+use std::fmt::NumBuffer;
 
 /// A borrowed element of a collection. Integers and their decimal text are equal.
 #[derive(Clone, Copy, Debug)]
@@ -14,13 +15,13 @@ pub enum Element<'a> {
 
 impl<'a> Element<'a> {
     /// Returns the bytes of the element. `buffer` is used for an integer.
-    pub fn as_bytes<'b>(&self, buffer: &'b mut itoa::Buffer) -> &'b [u8]
+    pub fn as_bytes<'b>(&self, buffer: &'b mut NumBuffer<i64>) -> &'b [u8]
     where
         'a: 'b,
     {
         match *self {
             Element::Bytes(bytes) => bytes,
-            Element::Int(n) => buffer.format(n).as_bytes(),
+            Element::Int(n) => n.format_into(buffer).as_bytes(),
         }
     }
 
@@ -28,18 +29,18 @@ impl<'a> Element<'a> {
     pub fn to_cow(&self) -> Cow<'a, [u8]> {
         match *self {
             Element::Bytes(bytes) => Cow::Borrowed(bytes),
-            Element::Int(n) => Cow::Owned(itoa::Buffer::new().format(n).as_bytes().to_vec()),
+            Element::Int(n) => Cow::Owned(n.format_into(&mut NumBuffer::new()).as_bytes().to_vec()),
         }
     }
 
     /// Returns the number of bytes, which does not depend on whether the element is stored as an integer.
     pub fn byte_len(&self) -> usize {
-        self.as_bytes(&mut itoa::Buffer::new()).len()
+        self.as_bytes(&mut NumBuffer::new()).len()
     }
 
     /// Returns a copy of the bytes.
     pub fn to_vec(&self) -> Vec<u8> {
-        heap::copy(self.as_bytes(&mut itoa::Buffer::new()))
+        heap::copy(self.as_bytes(&mut NumBuffer::new()))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::stream::StreamId;
 use super::{Element, Value};
+use std::fmt::NumBuffer;
 
 /// The average size of this number of elements stands for all.
 const SAMPLES: usize = 64;
@@ -16,7 +17,7 @@ const TREE_BYTES: usize = 52;
 const NUMBER_BYTES: usize = 8;
 
 fn bytes_of(element: Element<'_>) -> usize {
-    PACKED_BYTES + element.as_bytes(&mut itoa::Buffer::new()).len()
+    PACKED_BYTES + element.as_bytes(&mut NumBuffer::new()).len()
 }
 
 fn pair_bytes((field, value): (Element<'_>, Element<'_>)) -> usize {

@@ -10,6 +10,7 @@ use crate::structure::chunks;
 use crate::structure::index_map::{Entry, FrozenEntries, IndexMap, Member};
 use crate::structure::intset::IntSet;
 use crate::structure::listpack::{self, Listpack, canonical_int};
+use std::fmt::NumBuffer;
 
 #[derive(Debug)]
 enum Encoding {
@@ -179,7 +180,7 @@ impl SetValue {
     /// Copies the members to a table with capacity for `more`.
     fn to_table(&self, more: usize) -> Encoding {
         let mut map = IndexMap::with_capacity(self.len() + more);
-        let mut buffer = itoa::Buffer::new();
+        let mut buffer = NumBuffer::new();
         for member in self.iter() {
             map.insert(Member::new(member.as_bytes(&mut buffer), ()));
         }
@@ -261,7 +262,7 @@ impl SetValue {
     pub fn contains_element(&self, element: Element<'_>) -> bool {
         match (element, &self.encoding) {
             (Element::Int(n), Encoding::Ints(ints)) => ints.contains(n),
-            _ => self.contains(element.as_bytes(&mut itoa::Buffer::new())),
+            _ => self.contains(element.as_bytes(&mut NumBuffer::new())),
         }
     }
 

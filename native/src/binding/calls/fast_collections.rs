@@ -14,6 +14,7 @@ use crate::heap;
 use crate::value::{Collection, Element, HashValue, ListValue, SetValue, ZSetValue};
 use napi_sys::{napi_env, napi_value};
 use std::cell::Cell;
+use std::fmt::NumBuffer;
 use std::rc::Rc;
 
 /// Larger buffers are not kept.
@@ -84,7 +85,7 @@ thread_local! {
 
 impl ElementBuffer {
     fn push(&mut self, element: Element<'_>) {
-        let mut buffer = itoa::Buffer::new();
+        let mut buffer = NumBuffer::new();
         let bytes = element.as_bytes(&mut buffer);
         if self.is_typed || !self.join(bytes) {
             self.push_typed(bytes);
@@ -135,7 +136,7 @@ impl ElementBuffer {
     }
 
     fn push_scored(&mut self, (member, score): (Element<'_>, f64)) {
-        self.push_typed(member.as_bytes(&mut itoa::Buffer::new()));
+        self.push_typed(member.as_bytes(&mut NumBuffer::new()));
         self.kinds.push(Kind::Score(score));
     }
 

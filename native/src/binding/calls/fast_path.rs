@@ -11,6 +11,7 @@ use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Element, HashValue, ZSetValue};
 use napi_sys::{napi_env, napi_value};
+use std::fmt::NumBuffer;
 use std::rc::Rc;
 use std::sync::LazyLock;
 
@@ -172,7 +173,7 @@ fn incrby(call: &Call<'_, 2>) -> Outcome {
     let sum = grow(call, key, |db| {
         let sum = string::increment(db, key, by)?;
         if db.backlog().is_active() {
-            db.propagate(&[b"INCRBY", key, itoa::Buffer::new().format(by).as_bytes()]);
+            db.propagate(&[b"INCRBY", key, by.format_into(&mut NumBuffer::new()).as_bytes()]);
         }
         Ok(sum)
     })?;
@@ -247,7 +248,7 @@ fn pexpire(call: &Call<'_, 2>) -> Outcome {
     run(
         call,
         &SPEC,
-        &[b"pexpire", key, itoa::Buffer::new().format(ms).as_bytes()],
+        &[b"pexpire", key, ms.format_into(&mut NumBuffer::new()).as_bytes()],
     )
 }
 
@@ -273,7 +274,7 @@ fn hget(call: &Call<'_, 2>) -> Outcome {
 }
 
 fn copy_element(copied: &mut Copied, element: Element<'_>) {
-    let mut buffer = itoa::Buffer::new();
+    let mut buffer = NumBuffer::new();
     let bytes = element.as_bytes(&mut buffer);
     copied.copy_from(bytes, bytes.is_ascii());
 }

@@ -25,6 +25,7 @@ use crate::state_machine::announce_intents;
 use crate::version::LOCAL;
 use napi_sys::{self as sys, TypedarrayType, napi_env, napi_value};
 use std::cell::Cell;
+use std::fmt::NumBuffer;
 use std::ptr;
 use std::rc::Rc;
 use std::sync::LazyLock;
@@ -370,8 +371,8 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
     let mut reader = Reader::new(call)?;
     let follows_write = number(call.env, call.args[2], "pending")? > 0.0;
     let mut out = Vec::with_capacity(OUTPUT_BYTES);
-    let mut digits = itoa::Buffer::new();
-    let database = digits.format(reader.database).as_bytes();
+    let mut digits = NumBuffer::new();
+    let database = reader.database.format_into(&mut digits).as_bytes();
     while out.len() < ENCODED_BYTES_MAX
         && let Some(request) = reader.peek()
     {

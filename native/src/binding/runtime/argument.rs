@@ -8,6 +8,7 @@ use crate::status::Status;
 use napi_sys::{self as sys, napi_env, napi_value};
 use smallvec::SmallVec;
 use std::cell::Cell;
+use std::fmt::NumBuffer;
 use std::mem::MaybeUninit;
 use std::ptr;
 
@@ -227,7 +228,7 @@ fn append_number(env: napi_env, value: napi_value, out: &mut Vec<u8>, name: &str
     // SAFETY: `value` is an argument of the running call.
     let status = unsafe { sys::napi_get_value_double(env, value, &mut number) };
     if status == sys::Status::napi_ok && number.trunc() == number && number.abs() <= SAFE_INTEGER_MAX {
-        out.extend_from_slice(itoa::Buffer::new().format(number as i64).as_bytes());
+        out.extend_from_slice((number as i64).format_into(&mut NumBuffer::new()).as_bytes());
         return Ok(());
     }
     if !number.is_finite() {

@@ -13,6 +13,7 @@ use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Element, HashValue};
 use smallvec::SmallVec;
+use std::fmt::NumBuffer;
 
 /// The family's rows.
 #[rustfmt::skip]
@@ -154,7 +155,7 @@ fn hlen(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 fn hstrlen(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let hash = db.get::<HashValue>(argv[1])?;
     let value = hash.and_then(|hash| hash.get(argv[2]));
-    let mut buffer = itoa::Buffer::new();
+    let mut buffer = NumBuffer::new();
     Ok(Reply::count(
         value.map_or(0, |value| value.as_bytes(&mut buffer).len()),
     ))
@@ -166,7 +167,7 @@ fn hincrby(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         let sum = integer_of(hash.get(field))?
             .checked_add(by)
             .ok_or(Status::Overflow)?;
-        hash.set_value(field, itoa::Buffer::new().format(sum).as_bytes());
+        hash.set_value(field, sum.format_into(&mut NumBuffer::new()).as_bytes());
         Ok(sum)
     })?;
     if sum.is_ok() {
@@ -240,7 +241,7 @@ fn hscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let mut filter = options.filter_of_collection(db, hash.len());
     let mut found = Vec::new();
     let next = hash.scan(cursor, options.count, &mut |field, value| {
-        if filter.wants(field.as_bytes(&mut itoa::Buffer::new())) {
+        if filter.wants(field.as_bytes(&mut NumBuffer::new())) {
             found.push(field.into());
             found.extend((!has_no_values).then(|| value.into()));
         }

@@ -8,6 +8,7 @@ use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Collection, Element, SetValue};
+use std::fmt::NumBuffer;
 
 /// The family's rows.
 #[rustfmt::skip]
@@ -223,7 +224,7 @@ fn union(db: &Db<'_>, keys: Args<'_>, stores: bool) -> Result<SetValue, Status> 
 }
 
 fn add(set: &mut SetValue, member: Element<'_>) -> bool {
-    set.add(member.as_bytes(&mut itoa::Buffer::new()))
+    set.add(member.as_bytes(&mut NumBuffer::new()))
 }
 
 /// Adds a member to a result, and counts the work. Reserves its memory if the command `stores` the result.
@@ -360,7 +361,7 @@ fn sdiffstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         let mut sets = sets.into_iter().flatten();
         let mut first = sets.next().into_iter().flat_map(SetValue::iter);
         first.try_for_each(|member| add_counted(db, &mut result, member, true))?;
-        let mut buffer = itoa::Buffer::new();
+        let mut buffer = NumBuffer::new();
         for member in sets.flat_map(SetValue::iter) {
             db.charge_lookup(member.byte_len())?;
             result.remove(member.as_bytes(&mut buffer));
@@ -394,7 +395,7 @@ fn sscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let mut filter = options.filter_of_collection(db, set.len());
     let mut found = Vec::new();
     let next = set.scan(cursor, options.count, &mut |member| {
-        if filter.wants(member.as_bytes(&mut itoa::Buffer::new())) {
+        if filter.wants(member.as_bytes(&mut NumBuffer::new())) {
             found.push(member.into());
         }
     });

@@ -13,6 +13,7 @@ use crate::status::Status;
 use comparison::Comparison;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
+use std::fmt::NumBuffer;
 
 /// Keys and values alternate, as in `MSET`.
 const PAIRS: Keys = Keys::Range {
@@ -399,7 +400,11 @@ fn setrange(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 pub fn increment(db: &mut Db<'_>, key: &[u8], by: i64) -> Result<i64, Status> {
     let old = db.string(key)?.map_or(Ok(0), int)?;
     let new = old.checked_add(by).ok_or(Status::Overflow)?;
-    db.put_string(key, itoa::Buffer::new().format(new).as_bytes(), Expiry::Keep);
+    db.put_string(
+        key,
+        new.format_into(&mut NumBuffer::new()).as_bytes(),
+        Expiry::Keep,
+    );
     db.notify(Class::String, "incrby", key);
     Ok(new)
 }

@@ -9,6 +9,7 @@ use crate::keyspace::{Database, Db};
 use crate::nonblocking;
 use crate::resp::encode_request;
 use crate::version::LOCAL;
+use std::fmt::NumBuffer;
 
 /// The number of arguments before the wrapped request, including the name of the wrapper.
 pub const WRAPPER_LENGTH: usize = 4;
@@ -103,8 +104,11 @@ impl Client {
 
 /// Appends an array of the database and the start of the command.
 fn encode_traced(database: Database, argv: Args<'_>, out: &mut Vec<u8>) {
-    let mut digits = itoa::Buffer::new();
-    let (mut parts, mut room) = (vec![digits.format(database).as_bytes()], TRACED_BYTES_MAX);
+    let mut digits = NumBuffer::new();
+    let (mut parts, mut room) = (
+        vec![database.format_into(&mut digits).as_bytes()],
+        TRACED_BYTES_MAX,
+    );
     for argument in argv {
         parts.push(&argument[..argument.len().min(room)]);
         match room.checked_sub(argument.len() + 1) {

@@ -18,6 +18,7 @@ use crate::script::{Call, Flags, Host, Limits, NO_SYSTEM_MEMORY};
 use crate::status::Status;
 use crate::structure::index_map::Cursor;
 use std::cell::OnceCell;
+use std::fmt::NumBuffer;
 use std::sync::atomic::AtomicU8;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -371,9 +372,9 @@ impl<'d> Commands<'d, '_> {
     /// hash table, so a script that deleted the first element would delete a different one on each peer.
     fn scan_in_replicated_order(&mut self, spec: &Spec, argv: Args<'_>, steps: &mut usize) -> CommandResult {
         let cursor = Cursor::decode(scan::cursor(argv[2])?).replicated();
-        let mut digits = itoa::Buffer::new();
+        let mut digits = NumBuffer::new();
         let mut request = argv.to_vec();
-        request[2] = digits.format(cursor.encode()).as_bytes();
+        request[2] = cursor.encode().format_into(&mut digits).as_bytes();
         self.run(spec, &request, &argv[1..2], steps)
     }
 

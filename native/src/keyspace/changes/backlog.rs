@@ -6,6 +6,7 @@ use crate::lazy_free::drop_lazily;
 use crate::resp::encode_request;
 use crate::sync::Mutex;
 use std::collections::{BTreeMap, VecDeque};
+use std::fmt::NumBuffer;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -19,7 +20,10 @@ const UNUSED_MAX: Duration = Duration::from_secs(300);
 
 /// Appends `SELECT`.
 pub(in crate::keyspace) fn encode_select(database: Database, out: &mut Vec<u8>) {
-    encode_request(&[b"SELECT", itoa::Buffer::new().format(database).as_bytes()], out);
+    encode_request(
+        &[b"SELECT", database.format_into(&mut NumBuffer::new()).as_bytes()],
+        out,
+    );
 }
 
 /// An attached replica.

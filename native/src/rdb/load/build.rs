@@ -9,6 +9,7 @@ use crate::structure::listpack::Listpack;
 use crate::value::zset::ZSetBuilder;
 use crate::value::{Collection, Element, HashValue, LimitsRef, ListValue, SetValue, Value, ZSetValue};
 use smallvec::SmallVec;
+use std::fmt::NumBuffer;
 
 /// The minimum size of most elements in the file, to limit the memory reserved for a declared number of
 /// elements.
@@ -186,7 +187,7 @@ impl Builder {
     /// # Errors
     /// If an element is a duplicate or too long.
     pub fn event(&mut self, event: Event<'_>) -> Result<(), String> {
-        let mut buffers = [itoa::Buffer::new(), itoa::Buffer::new()];
+        let mut buffers = [NumBuffer::new(), NumBuffer::new()];
         let [first, second] = &mut buffers;
         check_elements(event)?;
         let is_new = match (&mut self.partial, event) {

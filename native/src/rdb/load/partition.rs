@@ -9,6 +9,7 @@ use crate::rdb::event::{Event, Sink, StreamId};
 use crate::rdb::format;
 use crate::rdb::reader::{Reader, key_and_type};
 use crate::value::{LimitsRef, Value};
+use std::fmt::NumBuffer;
 
 /// Number of table slots that are prefetched together.
 const TASKS_TOGETHER: usize = 16;
@@ -228,7 +229,7 @@ impl Sink for ValueSink {
                 let (Some(key), name) = (self.key, std::mem::take(&mut self.name)) else {
                     return Ok(());
                 };
-                let mut buffer = itoa::Buffer::new();
+                let mut buffer = NumBuffer::new();
                 let put = self.put_string(&key, &name, text.as_bytes(&mut buffer));
                 self.name = name;
                 put?;

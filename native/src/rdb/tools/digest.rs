@@ -4,6 +4,7 @@
 use crate::rdb::event::{Event, ModuleEvent, StreamEvent, StreamId};
 use crate::value::Element;
 use rapidhash::v3::{RapidSecrets, rapidhash_v3_seeded};
+use std::fmt::NumBuffer;
 
 const LOW: RapidSecrets = RapidSecrets::seed(0x7661_6c75_6573);
 const HIGH: RapidSecrets = RapidSecrets::seed(0x6469_6666_6572);
@@ -17,7 +18,7 @@ pub fn of(bytes: &[u8]) -> u128 {
 
 /// Returns the digest of an element. Integers and their decimal text have the same.
 pub fn of_element(element: Element<'_>) -> u128 {
-    of(element.as_bytes(&mut itoa::Buffer::new()))
+    of(element.as_bytes(&mut NumBuffer::new()))
 }
 
 /// Returns the digest of a key, which also depends on the database.

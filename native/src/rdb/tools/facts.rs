@@ -8,6 +8,7 @@ use crate::rdb::event::{ChecksumState, Event, KeyHead, ModuleEvent, Sink, Stream
 use crate::rdb::format::{self, Magic};
 use crate::rdb::{Feature, UnsupportedKeys};
 use crate::value::Element;
+use std::fmt::NumBuffer;
 
 pub const HEADER: u8 = 1;
 pub const AUX: u8 = 2;
@@ -86,7 +87,7 @@ impl Facts {
     }
 
     fn element(&mut self, element: Element<'_>) {
-        self.bytes(element.as_bytes(&mut itoa::Buffer::new()));
+        self.bytes(element.as_bytes(&mut NumBuffer::new()));
     }
 
     fn id(&mut self, id: StreamId) {

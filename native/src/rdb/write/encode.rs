@@ -7,6 +7,7 @@ use crate::rdb::lzf::Compressor;
 use crate::structure::intset::IntSet;
 use crate::structure::listpack::{Listpack, canonical_int};
 use crate::value::{Element, Frozen, HashValue, ListValue, SetValue, Value, ZSetValue};
+use std::fmt::NumBuffer;
 use std::mem::take;
 
 /// Maximum length of a 32-bit integer in decimal.
@@ -198,7 +199,7 @@ impl Encoder {
             Element::Bytes(text) => self.text(text),
             Element::Int(n) => {
                 if !self.int(n) {
-                    self.text(itoa::Buffer::new().format(n).as_bytes());
+                    self.text(n.format_into(&mut NumBuffer::new()).as_bytes());
                 }
             }
         }

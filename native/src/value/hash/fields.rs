@@ -6,6 +6,7 @@ use crate::structure::index_map::{Entry, FrozenEntries, IndexMap, Pair};
 use crate::structure::listpack::{self, Listpack, Position};
 use crate::value::packed::swap_remove;
 use crate::value::{Element, LimitsRef};
+use std::fmt::NumBuffer;
 
 fn hash_of(field: &[u8]) -> u64 {
     rapidhash::v3::rapidhash_v3(field)
@@ -47,7 +48,7 @@ fn ends_of(element: Element<'_>) -> u64 {
 /// Whether a listpack has duplicate fields.
 #[cold]
 fn has_duplicate_field(pack: &Listpack) -> bool {
-    let mut buffer = itoa::Buffer::new();
+    let mut buffer = NumBuffer::new();
     let fields = pairs(pack).map(|(field, _)| hash_of(field.as_bytes(&mut buffer)));
     let mut hashes: Vec<u64> = fields.collect();
     hashes.sort_unstable();
@@ -157,7 +158,7 @@ impl Fields {
     fn become_table(&mut self, more: usize) {
         if let Fields::Packed(pack) = self {
             let mut map = IndexMap::with_capacity(pack.len() / 2 + more);
-            let mut buffers = [itoa::Buffer::new(), itoa::Buffer::new()];
+            let mut buffers = [NumBuffer::new(), NumBuffer::new()];
             for (field, value) in pairs(pack) {
                 let [first, second] = &mut buffers;
                 map.insert(Pair::new(field.as_bytes(first), value.as_bytes(second)));

@@ -2,6 +2,7 @@
 
 use super::{Bounds, Element};
 use crate::structure::listpack::{self, Listpack, Position};
+use std::fmt::NumBuffer;
 use std::io::Write;
 use std::ops::Range;
 
@@ -151,7 +152,7 @@ impl Packed {
 
     fn is_before(&self, pair: Position, score: f64, member: &[u8]) -> bool {
         let other = self.score_after(pair);
-        let mut buffer = itoa::Buffer::new();
+        let mut buffer = NumBuffer::new();
         other < score || (other == score && self.pack.get(pair).as_bytes(&mut buffer) < member)
     }
 
@@ -178,7 +179,7 @@ impl Packed {
     /// Returns the first rank within the bounds, and the first rank after them.
     pub(super) fn ranks(&self, bounds: &Bounds<'_>) -> (usize, usize) {
         let (mut start, mut end) = (0, 0);
-        let mut buffer = itoa::Buffer::new();
+        let mut buffer = NumBuffer::new();
         for (member, score) in self.range(0..self.len()) {
             let member = member.as_bytes(&mut buffer);
             if bounds.is_above(score, || member) {

@@ -13,6 +13,7 @@ use crate::status::Status;
 use crate::structure::index_map::{Entry as _, IndexMap, Keyed};
 use crate::value::zset::ZSetBuilder;
 use crate::value::{Element, SetValue, Value, ZSetValue};
+use std::fmt::NumBuffer;
 
 /// How to combine the inputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -157,7 +158,7 @@ impl Inputs<'_, '_> {
         let Some(((smallest, weight), others)) = self.sources.split_first() else {
             return Ok(());
         };
-        let mut buffer = itoa::Buffer::new();
+        let mut buffer = NumBuffer::new();
         'members: for (member, score) in smallest.iter() {
             self.db.charge(1)?;
             let member = member.as_bytes(&mut buffer);
@@ -183,7 +184,7 @@ impl Inputs<'_, '_> {
 
     fn unite(&self) -> Result<ZSetValue, Status> {
         let mut scores: IndexMap<Keyed<f64>> = IndexMap::new();
-        let mut buffer = itoa::Buffer::new();
+        let mut buffer = NumBuffer::new();
         for (source, weight) in &self.sources {
             for (member, score) in source.iter() {
                 let member = member.as_bytes(&mut buffer);
@@ -230,7 +231,7 @@ impl Inputs<'_, '_> {
         }
         // The largest input is the most likely to contain the member.
         others.sort_by_key(|source| std::cmp::Reverse(source.len()));
-        let mut buffer = itoa::Buffer::new();
+        let mut buffer = NumBuffer::new();
         'members: for (member, score) in first.iter() {
             let member = member.as_bytes(&mut buffer);
             for source in &others {
