@@ -4,6 +4,7 @@
 use holdfast::resp::{Progress, Protocol, decode_reply, encode_reply, encode_request, parse_request};
 use holdfast::state_machine::EntryPayload;
 use libfuzzer_sys::fuzz_target;
+use std::assert_matches;
 
 fuzz_target!(|bytes: &[u8]| {
     if let Ok(Progress::Done(args, _)) = parse_request(bytes) {
@@ -17,7 +18,7 @@ fuzz_target!(|bytes: &[u8]| {
     if let Ok(Progress::Done(reply, _)) = decode_reply(bytes) {
         let mut again = Vec::new();
         encode_reply(&reply, Protocol::Lossless, &mut again);
-        assert!(matches!(decode_reply(&again), Ok(Progress::Done(_, used)) if used == again.len()));
+        assert_matches!(decode_reply(&again), Ok(Progress::Done(_, used)) if used == again.len());
         encode_reply(&reply, Protocol::Resp2, &mut again);
         encode_reply(&reply, Protocol::Resp3, &mut again);
     }

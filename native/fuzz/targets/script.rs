@@ -10,6 +10,7 @@ use holdfast::rdb::payload::seal;
 use holdfast::reply::Reply;
 use holdfast::resp::{Progress, Protocol, decode_reply, encode_reply};
 use libfuzzer_sys::fuzz_target;
+use std::assert_matches;
 use std::sync::LazyLock;
 
 const NOW_MS: i64 = 1_700_000_000_000;
@@ -52,6 +53,6 @@ fuzz_target!(|input: &[u8]| {
         let (reply, mut encoded) = (run(&new), Vec::new());
         assert_eq!(reply, run(&USED));
         encode_reply(&reply, Protocol::Lossless, &mut encoded);
-        assert!(matches!(decode_reply(&encoded), Ok(Progress::Done(..))));
+        assert_matches!(decode_reply(&encoded), Ok(Progress::Done(..)));
     }
 });

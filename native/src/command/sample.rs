@@ -114,11 +114,12 @@ pub fn elements<T: Copy>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     #[test]
     fn counts() {
         assert_eq!(count(b"-9223372036854775807"), Ok(-i64::MAX));
-        assert!(matches!(count(b"-9223372036854775808"), Err(Status::Text(_))));
+        assert_matches!(count(b"-9223372036854775808"), Err(Status::Text(_)));
         assert_eq!(count(b"two"), Err(Status::NotInteger));
     }
 

@@ -1,8 +1,7 @@
 //! Formats doubles as Redis 8.8 does.
 
 use super::printf::with_general;
-use std::fmt::NumBuffer;
-use std::fmt::Write;
+use std::fmt::{NumBuffer, Write};
 
 /// Integers up to this size are printed with all digits.
 const PLAIN_INTEGER_MAX: f64 = (i64::MAX / 2) as f64;

@@ -55,7 +55,7 @@ impl Hexadecimal {
         if self.digits == 0 {
             return 0.0;
         }
-        let bits = 128 - i64::from(self.digits.leading_zeros());
+        let bits = i64::from(self.digits.bit_width());
         // Subnormal doubles have fewer bits, down to none just below the smallest.
         let kept_bits = DOUBLE_BITS.min(bits + self.exponent - DOUBLE_EXPONENT_MIN);
         if kept_bits < 0 {

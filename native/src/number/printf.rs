@@ -7,8 +7,7 @@
 
 use smallvec::SmallVec;
 use std::f64::consts::LOG10_2;
-use std::fmt::NumBuffer;
-use std::fmt::{self, Write};
+use std::fmt::{self, NumBuffer, Write};
 
 /// A formatted value. Usual numbers need no allocation.
 pub type Text = SmallVec<u8, 32>;

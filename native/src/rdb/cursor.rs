@@ -294,6 +294,7 @@ fn within_limit(length: u64, offset: u64) -> Parsed<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn len_of(bytes: &[u8]) -> Parsed<u64> {
         Cursor::new(bytes, 0).length()
@@ -308,12 +309,12 @@ mod tests {
             len_of(&[0x81, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]).ok(),
             Some(u64::MAX)
         );
-        assert!(matches!(len_of(&[0x81, 1]), Err(Stop::Need(9))));
-        assert!(matches!(
+        assert_matches!(len_of(&[0x81, 1]), Err(Stop::Need(9)));
+        assert_matches!(
             len_of(&[0x82, 0, 0, 0, 0]),
             Err(Stop::Bad(RdbError { offset: 0, .. }))
-        ));
-        assert!(matches!(len_of(&[0xc3]), Err(Stop::Bad(_))));
+        );
+        assert_matches!(len_of(&[0xc3]), Err(Stop::Bad(_)));
     }
 
     #[test]
@@ -327,18 +328,18 @@ mod tests {
             read(&[0xc3, 4, 4, 0, b'a', 0x20, 0]).ok().as_deref(),
             Some(&b"aaaa"[..])
         );
-        assert!(matches!(read(&[0xc4, 0]), Err(Stop::Bad(_))));
-        assert!(matches!(read(&[5, b'a']), Err(Stop::Need(6))));
+        assert_matches!(read(&[0xc4, 0]), Err(Stop::Bad(_)));
+        assert_matches!(read(&[5, b'a']), Err(Stop::Need(6)));
     }
 
     #[test]
     fn refuses_implausible_sizes() {
         let huge = [0x81, 0x80, 0, 0, 0, 0, 0, 0, 0];
-        assert!(matches!(
+        assert_matches!(
             Cursor::new(&huge, 9).text(),
             Err(Stop::Bad(RdbError { offset: 9, .. }))
-        ));
+        );
         let bomb = [0xc3, 3, 0x80, 0, 1, 0, 0, 0, b'a', b'b'];
-        assert!(matches!(Cursor::new(&bomb, 0).text(), Err(Stop::Bad(_))));
+        assert_matches!(Cursor::new(&bomb, 0).text(), Err(Stop::Bad(_)));
     }
 }

@@ -244,6 +244,7 @@ fn read_value(
 mod tests {
     use super::*;
     use crate::value::ListValue;
+    use std::assert_matches;
 
     #[test]
     fn payloads_are_those_of_redis() {
@@ -292,29 +293,29 @@ mod tests {
                 Err(PayloadError::Footer)
             );
         }
-        assert!(matches!(
+        assert_matches!(
             restore(
                 &seal(vec![0, 5, b'a'], 10),
                 LimitsRef::default(),
                 WallOffset::default()
             ),
             Err(PayloadError::Value(_))
-        ));
-        assert!(matches!(
+        );
+        assert_matches!(
             restore(
                 &seal(vec![0, 1, b'a', 0], 10),
                 LimitsRef::default(),
                 WallOffset::default()
             ),
             Err(PayloadError::Value(_))
-        ));
-        assert!(matches!(
+        );
+        assert_matches!(
             restore(
                 &seal(vec![0, 1, b'a'], 99),
                 LimitsRef::default(),
                 WallOffset::default()
             ),
             Err(PayloadError::Footer)
-        ));
+        );
     }
 }

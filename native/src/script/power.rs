@@ -29,7 +29,7 @@ fn whole_power(base: f64, exponent: f64) -> Option<f64> {
     let (mantissa, scale) = libm::frexp(base);
     let count = exponent.abs() as u32;
     let mut power = (1.0, 0.0);
-    for bit in (0..u32::BITS - count.leading_zeros()).rev() {
+    for bit in (0..count.bit_width()).rev() {
         power = multiply(power, power);
         if (count >> bit) & 1 == 1 {
             power = multiply(power, (mantissa, 0.0));

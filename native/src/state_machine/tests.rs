@@ -10,6 +10,7 @@ use crate::keyspace::Keyspace;
 use crate::keyspace::registry::{Registered, register};
 use crate::resp::{encode_request, parse_request};
 use crate::version::NEWEST;
+use std::assert_matches;
 use std::slice;
 
 const NOW: i64 = 1_700_000_000_000;
@@ -441,13 +442,13 @@ fn invalid_entries_are_refused() {
     for request in bad {
         let data = entry_payload::encode(clocks(NOW), 1, &[(7, 1, 1, &[&good, request])]);
         let result = EntryPayload::parse(&data);
-        assert!(matches!(
+        assert_matches!(
             result,
             Err(ApplyError::Malformed(MalformedPayload {
                 expected: "valid request",
                 ..
             }))
-        ));
+        );
     }
     let whole = entry_payload::encode(clocks(NOW), 1, &[(7, 1, 1, &[&good])]);
     for end in 0..whole.len() {
@@ -563,6 +564,6 @@ fn random_choices_come_from_the_entry() {
 fn requests_parse_as_in_resp() {
     let bytes = request(&["GET", "k"]);
     assert!(parse_request(&bytes).is_ok());
-    assert!(matches!(Request::parse(&bytes), Some(Request::Command(argv)) if argv.len() == 2));
+    assert_matches!(Request::parse(&bytes), Some(Request::Command(argv)) if argv.len() == 2);
     assert!(Request::parse(&[bytes.clone(), bytes].concat()).is_none());
 }

@@ -5,6 +5,7 @@ use holdfast::command::execute_now;
 use holdfast::keyspace::Keyspace;
 use holdfast::random::Rng;
 use holdfast::reply::Reply;
+use std::assert_matches;
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -188,7 +189,7 @@ fn scan_filters_by_type_and_accepts_any_cursor() {
             let mut request = vec![scanned.name.to_string()];
             request.extend(scanned.key.map(String::from));
             request.push(cursor.to_string());
-            assert!(matches!(run(&keyspace, &request), Reply::Array(parts) if parts.len() == 2));
+            assert_matches!(run(&keyspace, &request), Reply::Array(parts) if parts.len() == 2);
         }
     }
 }

@@ -330,7 +330,7 @@ impl<'a> Observed<'a> {
     pub fn check_usage(&self, key: &[u8], is_same_database: bool, steps: &mut usize) -> Result<(), Status> {
         let is_covered =
             is_same_database && self.mentions.has(Mentions::USAGE) && self.is_argument(key, steps);
-        is_covered.then_some(()).ok_or(UNDECLARED_USAGE)
+        is_covered.ok_or(UNDECLARED_USAGE)
     }
 
     /// Returns the reply of `OBJECT IDLETIME` or `OBJECT FREQ`. A key that the caller has not seen is new.

@@ -11,6 +11,7 @@ use crate::lazy_free::drop_lazily;
 use crate::sync::{Mutex, MutexGuard};
 use inbox::encode;
 use std::collections::{HashMap, HashSet};
+use std::mem::DropGuard;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -299,20 +300,15 @@ impl Broker {
 
     /// Like [`Broker::leave`], but removes many subscriptions in the background.
     pub fn leave_lazily(self: &Arc<Self>, inbox: &Arc<Inbox>) {
-        struct Leaving(Arc<Broker>, Arc<Inbox>);
-        impl Drop for Leaving {
-            fn drop(&mut self) {
-                self.0.leave(&self.1);
-            }
-        }
         let (count, bytes) = self
             .table
             .lock()
             .by_inbox
             .get(&inbox.id())
             .map_or((0, 0), |own| (own.names.len(), own.bytes));
+        let leave = |(broker, inbox): (Arc<Broker>, Arc<Inbox>)| broker.leave(&inbox);
         match count > IMMEDIATE_LEAVE_COUNT_MAX {
-            true => drop_lazily(Leaving(self.clone(), inbox.clone()), bytes),
+            true => drop_lazily(DropGuard::new((self.clone(), inbox.clone()), leave), bytes),
             false => self.leave(inbox),
         }
     }

@@ -4,6 +4,7 @@ use super::run;
 use crate::command::execute;
 use crate::keyspace::{Budget, EvictionPlan, Keyspace, MemoryLimit, Policy, Pressure, Scope, registry};
 use crate::reply::Reply;
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 const MIB: usize = 1024 * 1024;
@@ -329,7 +330,7 @@ fn loading_and_flushing_update_the_budget() {
     let other = Keyspace::new();
     fill(&other, 20_000, "");
     keyspace.replace_with(other);
-    assert!(matches!(run(&keyspace, "SET k v"), Reply::Error(_)));
+    assert_matches!(run(&keyspace, "SET k v"), Reply::Error(_));
     assert_eq!(run(&keyspace, "FLUSHALL"), Reply::OK);
     assert_eq!(run(&keyspace, "SET k v"), Reply::OK);
 }

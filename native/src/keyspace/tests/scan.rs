@@ -4,6 +4,7 @@ use super::run;
 use crate::command::{self, Args, CommandResult, Spec, execute_resolved, execute_transaction_now};
 use crate::keyspace::{Db, Keyspace, SEGMENTS};
 use crate::reply::Reply;
+use std::assert_matches;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
@@ -56,7 +57,7 @@ fn a_transaction_sees_all_keys_at_one_instant() {
                 panic!("{reply:?}")
             };
             assert_eq!(replies[0], Reply::Int(1_001));
-            assert!(matches!(&replies[1], Reply::Array(found) if found.len() == 1));
+            assert_matches!(&replies[1], Reply::Array(found) if found.len() == 1);
         }
         stop.store(true, Ordering::Relaxed);
     });

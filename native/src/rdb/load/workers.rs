@@ -7,6 +7,7 @@ use crate::number::reset_float_mode;
 use crate::rdb::RdbError;
 use crate::sync::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
+use std::mem::DropGuard;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -124,7 +125,13 @@ impl Shared {
 
     /// The main function of a worker.
     fn run_worker(&self) {
-        let _guard = PanicGuard(self);
+        // After a panic, no thread may wait for the lost builder.
+        let _guard = DropGuard::new((), |()| {
+            if thread::panicking() {
+                self.queues.lock().has_panicked = true;
+                self.changed.notify_all();
+            }
+        });
         let mut queues = self.queues.lock();
         loop {
             if let Some(job) = queues.next_job() {
@@ -151,18 +158,6 @@ impl Shared {
                 Some(job) => self.process(&mut queues, job),
                 None => self.changed.wait(&mut queues),
             }
-        }
-    }
-}
-
-/// Marks the queues if its thread panics, so that no thread waits for the lost builder.
-struct PanicGuard<'a>(&'a Shared);
-
-impl Drop for PanicGuard<'_> {
-    fn drop(&mut self) {
-        if thread::panicking() {
-            self.0.queues.lock().has_panicked = true;
-            self.0.changed.notify_all();
         }
     }
 }

@@ -98,11 +98,7 @@ impl<'a> Lua<'a> {
     /// Counts steps. Fails if the script was stopped.
     #[inline]
     pub fn charge(self, steps: usize) -> Result<()> {
-        self.context
-            .meter
-            .charge(steps)
-            .then_some(())
-            .ok_or(Error::Stopped)
+        self.context.meter.charge(steps).ok_or(Error::Stopped)
     }
 
     /// The steps that the script has used. In the shared state they depend on earlier scripts.

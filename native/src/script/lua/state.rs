@@ -215,7 +215,7 @@ impl Lua<'_> {
     /// Counts memory outside of Lua as memory of the script, until the running native function returns.
     #[inline]
     pub fn hold(self, bytes: usize) -> Result<()> {
-        self.context.meter.hold(bytes).then_some(()).ok_or(Error::Stopped)
+        self.context.meter.hold(bytes).ok_or(Error::Stopped)
     }
 
     /// Makes room for `more` bytes in a buffer outside of Lua, and counts them with [`Lua::hold`].
@@ -374,13 +374,14 @@ unsafe extern "C" fn allocate(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     /// Calls `native` from Lua code. Returns why the script was stopped.
     fn stop_after(native: Native) -> Option<Stop> {
         let result = State::new(Limits::SHARED).unwrap().run(None, |lua| {
             lua.load(b"(...)()", b"=test").unwrap();
             lua.push_function(native);
-            assert!(matches!(lua.call(1, 0), Err(Error::Stopped)));
+            assert_matches!(lua.call(1, 0), Err(Error::Stopped));
         });
         result.err()
     }

@@ -1,5 +1,6 @@
 use crate::command::testing::{TestDb, error, run, text};
 use crate::reply::Reply;
+use std::assert_matches;
 
 fn check(db: &TestDb, cases: &[(&str, &str)]) {
     for (line, expected) in cases {
@@ -319,7 +320,7 @@ fn xread_returns_entries_after_an_id() {
         ],
     );
     let found = run(&db, "XREAD COUNT 1 STREAMS t 0");
-    assert!(matches!(found, Reply::ByKey(found) if found.len() == 1));
+    assert_matches!(found, Reply::ByKey(found) if found.len() == 1);
     refuse(
         &db,
         &[

@@ -8,6 +8,7 @@ use crate::keyspace::changes::broker::Topic;
 use crate::keyspace::changes::history;
 use crate::keyspace::changes::tests::Reader;
 use proptest::prelude::*;
+use std::assert_matches;
 
 /// The only shard of a process, with one subscriber.
 struct Process {
@@ -254,7 +255,7 @@ fn a_feed_from_before_the_first_news_begins_with_a_change_of_all_keys() {
     keyspace.note_applied_by_leader(7);
     assert_eq!(reader.socket.take_ready(), [reader.inbox.id()]);
     let page = read(Some(&start));
-    assert!(matches!(page.changes[..], [history::Change { key: None, .. }]));
+    assert_matches!(page.changes[..], [history::Change { key: None, .. }]);
     assert_eq!(page.position, read(None).position);
 }
 

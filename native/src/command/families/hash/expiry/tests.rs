@@ -3,6 +3,7 @@ use crate::command::testing::TestDb;
 use crate::keyspace::Keyspace;
 use crate::random::Rng;
 use crate::reply::Reply;
+use std::assert_matches;
 
 fn ints(db: &TestDb, args: &[&str]) -> Vec<i64> {
     let Reply::Array(items) = db.run(args) else {
@@ -481,7 +482,7 @@ fn many_hashes_with_a_due_field_cost_a_command_nothing() {
     let Reply::Array(scanned) = db.run(&["SCAN", "0", "COUNT", "5000"]) else {
         panic!("a cursor and keys")
     };
-    assert!(matches!(&scanned[1], Reply::Array(keys) if keys.len() == 1501));
+    assert_matches!(&scanned[1], Reply::Array(keys) if keys.len() == 1501);
     while db.keyspace.reclaim(100) > 0 {}
     db.keyspace.verify();
     assert_eq!((db.keyspace.statistics().keys, db.int(&["DBSIZE"])), (1501, 1501));
