@@ -44,6 +44,7 @@ let current: ThreadPool | undefined;
  */
 class ThreadPool {
   readonly #piscina: Piscina<Job, void>;
+  readonly #tasks = new Set<Promise<void>>();
   #jobs = 0;
   #idleTimer: NodeJS.Timeout | undefined;
   /** The error that ended the pool. */
@@ -74,7 +75,9 @@ class ThreadPool {
     clearTimeout(this.#idleTimer);
     try {
       // @ts-expect-error Piscina infers this type from the last overload of `postMessage`, but passes a list.
-      await this.#piscina.run(job, { transferList: [job.port], filename: module });
+      const task = this.#piscina.run(job, { transferList: [job.port], filename: module });
+      this.#tasks.add(task);
+      await task.finally(() => this.#tasks.delete(task));
       await closed;
       return poolError(this.#failure ?? 'it has exited');
     } catch (error) {
@@ -85,8 +88,11 @@ class ThreadPool {
     }
   }
 
-  close(): Promise<void> {
-    return this.#piscina.close();
+  /** Piscina's own `close` never resolves if its last task fails before it reaches a thread, as one with a closed port does. */
+  async close(): Promise<void> {
+    // Catch-all: `run` awaits the same promises.
+    await Promise.allSettled(this.#tasks);
+    await this.#piscina.destroy();
   }
 
   #destroy(): void {

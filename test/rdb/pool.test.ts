@@ -81,3 +81,20 @@ it('what a listener throws ends the job, and not the process', { timeout: 30_000
   await expect(keyspace.save(path, { onProgress })).rejects.toThrow(/^enough$/);
   expect(keyspace.get('a')).toBe('b');
 });
+
+it('the pool closes after a job was aborted while its thread started', { timeout: 30_000 }, async () => {
+  const source = `
+    import { once } from 'node:events';
+    import { setImmediate } from 'node:timers/promises';
+    import { checkRdb, closePool } from ${JSON.stringify(new URL('../../dist/rdb/index.js', import.meta.url))};
+    const abort = new AbortController();
+    const check = checkRdb('dump.rdb', { signal: abort.signal }).catch(() => {});
+    await once(process, 'worker');
+    await setImmediate();
+    abort.abort();
+    await check;
+    await closePool();
+    console.log('closed');`;
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', source]);
+  expect(stdout).toBe('closed\n');
+});
