@@ -29,7 +29,7 @@ export const NEEDED_FILES = {
 
 /** Matches the name of such a file, followed by the regular expression `rest`. */
 export function namePattern({ stem, suffix }: NeededFile, rest = ''): RegExp {
-  return new RegExp(`^${stem}${suffix.replace('.', '\\.')}${rest}$`);
+  return new RegExp(`^${stem}${RegExp.escape(suffix)}${rest}$`);
 }
 
 /** Whether `name` has the stem of such a file, but another suffix. A draft or a copy such as `N.wal.bak` does not count. */

@@ -119,9 +119,7 @@ export function channelBindingOf(socket: Socket): Buffer {
 export function contextOf(tls: TlsMaterial): SecureContext {
   // With earlier versions of TLS, a server can give two connections the same channel binding (RFC 7627).
   const version: SecureContextOptions = tls.peerName === undefined ? {} : { minVersion: 'TLSv1.3' };
-  const context = contexts.get(tls) ?? createSecureContext({ ...tls, ...version });
-  contexts.set(tls, context);
-  return context;
+  return contexts.getOrInsertComputed(tls, () => createSecureContext({ ...tls, ...version }));
 }
 
 /** Opens a connection. With `tls`, written data leaves the process only after the server is verified. */

@@ -149,12 +149,11 @@ export class ClientLimits {
     const settings = this.#server.clientSettings.get();
     const nowMs = native.boottimeMs();
     for (const client of this.#server.clients.values()) {
-      const seen = this.#observations.get(client) ?? {
+      const seen = this.#observations.getOrInsert(client, {
         outputProgress: 0,
         activeAtMs: nowMs,
         withinSoftLimitAtMs: nowMs,
-      };
-      this.#observations.set(client, seen);
+      });
       const { outputBytes, outputProgress } = client.connection;
       const [hardBytes, softBytes, softSeconds] = outputLimitOf(client, settings);
       if (softBytes === 0 || outputBytes <= softBytes) seen.withinSoftLimitAtMs = nowMs;

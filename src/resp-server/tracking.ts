@@ -205,7 +205,7 @@ export class Tracking {
     const byPrefix = new Map<Buffer | undefined, Buffer[]>();
     for (const key of changes.flat()) {
       const prefix = prefixes.find((start) => start.equals(key.subarray(0, start.length)));
-      if (!byPrefix.get(prefix)?.push(key)) byPrefix.set(prefix, [key]);
+      byPrefix.getOrInsert(prefix, []).push(key);
     }
     return [...byPrefix.values()];
   }

@@ -51,14 +51,8 @@ function expectAllListed({ count, keys }: UnsupportedKeys): void {
   });
 }
 
-async function all<T>(source: AsyncIterable<T>): Promise<T[]> {
-  const items = [];
-  for await (const item of source) items.push(item);
-  return items;
-}
-
 async function keysIn(path: string): Promise<string[]> {
-  return (await all(readRdb(path, { strings: true }))).map(({ key }) => key).sort();
+  return (await Array.fromAsync(readRdb(path, { strings: true }))).map(({ key }) => key).sort();
 }
 
 /** Returns the fixture with the first occurrence of some bytes replaced, and a new checksum. */
@@ -108,7 +102,7 @@ describe('a key that holdfast cannot store', SLOW, () => {
       expectAllListed(result.unsupported);
     }
     const reading = readRdb(PATH, { ...SKIP, strings: true });
-    const read = (await all(reading)).map(({ key }) => key);
+    const read = (await Array.fromAsync(reading)).map(({ key }) => key);
     expectAllListed(reading.unsupported);
     for (const keys of [read, keyspace.keys('*'), await store.keys('*'), await keysIn(out)])
       expect(keys.toSorted()).toEqual(['session:1', 'session:2']);
@@ -143,7 +137,7 @@ describe('a key that holdfast cannot store', SLOW, () => {
     expectAllListed((await checkRdb(PATH)).unsupported);
     const { types } = await inspectRdb(PATH);
     expect(types).toContainEqual(expect.objectContaining({ type: 'array', keys: 2, elements: 7 }));
-    const [first, second] = JSON.parse((await all(rdbJson(PATH))).join(''));
+    const [first, second] = JSON.parse((await Array.fromAsync(rdbJson(PATH))).join(''));
     expect(first).toMatchObject({
       array: {
         elements: [
@@ -164,7 +158,7 @@ describe('a key that holdfast cannot store', SLOW, () => {
     ['array', '\x03far', '\x03fur'],
     ['idempotent', '\x01p\x02\x01i', '\x01p\x02\x01x'],
   ])('is compared: %s', async (key, before, after) => {
-    const differences = await all(diffRdb(PATH, edited(before, after), { strings: true }));
+    const differences = await Array.fromAsync(diffRdb(PATH, edited(before, after), { strings: true }));
     expect(differences).toMatchObject([{ key, changes: ['value'] }]);
   });
 
@@ -228,10 +222,10 @@ test('a conversion refuses metadata of a module only for a selected key', async 
 
 test.each(['error', 'parts'] as const)('a large stream is skipped with oversized: %s', async (oversized) => {
   const options = { ...SKIP, oversized, valueBytesMax: 100 };
-  expect(await all(readRdb(PATH, options))).toHaveLength(2);
+  expect(await Array.fromAsync(readRdb(PATH, options))).toHaveLength(2);
   // A stream without entries, with one group whose name exceeds the limit.
   const stream = Buffer.from([15, ...text('s'), 0, 0, 0, 0, 1, ...text('g'.repeat(60)), 0, 0, 0, 0]);
-  await expect(all(readRdb(file(stream), options))).rejects.toMatchObject({ code: 'TOO_LARGE' });
+  await expect(Array.fromAsync(readRdb(file(stream), options))).rejects.toMatchObject({ code: 'TOO_LARGE' });
 });
 
 test('a later RDB version is not supported, but in the snapshot of a shard it is damage', async () => {

@@ -35,9 +35,7 @@ const MONITORS = new WeakMap<ServerContext['clients'], Monitors>();
 const REGISTERED = new WeakSet<Client>();
 
 function monitorsOf({ clients }: ServerContext): Monitors {
-  const monitors = MONITORS.get(clients) ?? { clients: new Set(), lines: '', forwardedBytes: 0 };
-  MONITORS.set(clients, monitors);
-  return monitors;
+  return MONITORS.getOrInsertComputed(clients, () => ({ clients: new Set(), lines: '', forwardedBytes: 0 }));
 }
 
 /** Runs `MONITOR`. */

@@ -50,8 +50,7 @@ export function partialModeDistribution(reads: LeaderReads, nodeSteps: typeof CL
     },
     memoryScope,
     changesReader(client, { keyspaces }) {
-      const pages = pagesOf.get(client) ?? new LeaderPages(reads.requestBytes);
-      pagesOf.set(client, pages);
+      const pages = pagesOf.getOrInsertComputed(client, () => new LeaderPages(reads.requestBytes));
       return new PartialModeReader(keyspaces, pages);
     },
     // A script may run in another process, so its declared keys count too.

@@ -12,7 +12,7 @@ const WRITTEN_SHARDS = new WeakMap<Client, Set<number>>();
 
 /** Records that a client has written to a shard. */
 export function noteWrite(client: Client, shard: number): void {
-  WRITTEN_SHARDS.set(client, (WRITTEN_SHARDS.get(client) ?? new Set<number>()).add(shard));
+  WRITTEN_SHARDS.getOrInsertComputed(client, () => new Set()).add(shard);
 }
 
 /**

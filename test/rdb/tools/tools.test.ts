@@ -37,12 +37,6 @@ import { Temporary } from '../temporary.ts';
 
 afterAll(closePool);
 
-async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const found: T[] = [];
-  for await (const item of items) found.push(item);
-  return found;
-}
-
 /** A stream of pieces of this size. */
 function inPieces(bytes: Uint8Array, size: number): Readable {
   const pieces = function* () {
@@ -54,7 +48,7 @@ function inPieces(bytes: Uint8Array, size: number): Readable {
 /** The bytes that are written to a Writable. */
 async function written(write: (target: PassThrough) => Promise<unknown>): Promise<Buffer> {
   const target = new PassThrough();
-  const chunks = all<Buffer>(target);
+  const chunks = Array.fromAsync<Buffer>(target);
   await write(target);
   target.end();
   return Buffer.concat(await chunks);
@@ -86,8 +80,8 @@ describe('files of real servers', () => {
     const report = await inspectRdb(path);
     expect(report).toMatchObject({ keys: keys.length, version, functions: functions.length });
     expect(report.expires).toBe(keys.filter((key) => key.expire_at_ms !== undefined).length);
-    expect(await all(diffRdb(path, inPieces(bytes, 777)))).toEqual([]);
-    const read = (await all(readRdb(path))).map(({ db, key, type, expireAtMs }) => {
+    expect(await Array.fromAsync(diffRdb(path, inPieces(bytes, 777)))).toEqual([]);
+    const read = (await Array.fromAsync(readRdb(path))).map(({ db, key, type, expireAtMs }) => {
       const facts = { db, key: key.toString('latin1'), type };
       return expireAtMs === undefined ? facts : { ...facts, expire_at_ms: expireAtMs };
     });
@@ -98,14 +92,14 @@ describe('files of real servers', () => {
       new Set(wanted.map((key) => JSON.stringify(key))),
     );
     const twelve = await written((target) => convertRdb(bytes, target, { version: 12 }));
-    expect(await all(diffRdb(bytes, twelve))).toEqual([]);
+    expect(await Array.fromAsync(diffRdb(bytes, twelve))).toEqual([]);
     const back = await written((target) => convertRdb(twelve, target, { version: 12, stripTtl: true }));
     expect((await inspectRdb(back)).expires).toBe(0);
     const libraries = functions.map((source) => Buffer.from(source, 'latin1'));
     const made = await written((target) =>
       writeRdb(target, readRdb(bytes), { version: 12, functions: libraries }),
     );
-    expect(await all(diffRdb(bytes, made))).toEqual([]);
+    expect(await Array.fromAsync(diffRdb(bytes, made))).toEqual([]);
   });
 
   test.each(brokenFiles().filter((path) => !mayBeValid(path)))('%s is refused', async (path) => {
@@ -138,9 +132,9 @@ describe('waiting for a silent stream can be aborted', () => {
     const tools: ((source: RdbSource) => Promise<unknown>)[] = [
       (source) => checkRdb(source, enough()),
       (source) => inspectRdb(source, enough()),
-      (source) => all(readRdb(source, enough())),
-      (source) => all(rdbJson(source, enough())),
-      (source) => all(diffRdb(smallFile(), source, enough())),
+      (source) => Array.fromAsync(readRdb(source, enough())),
+      (source) => Array.fromAsync(rdbJson(source, enough())),
+      (source) => Array.fromAsync(diffRdb(smallFile(), source, enough())),
       (source) => convertRdb(source, made, enough()),
     ];
     for (const tool of tools) await expect(tool(sourceOf(path))).rejects.toThrow(/^enough$/);
@@ -160,10 +154,10 @@ describe('a source', () => {
     const path = temporary.path('small.rdb');
     const bytes = smallFile();
     writeFileSync(path, bytes);
-    const wanted = await all(readRdb(path));
+    const wanted = await Array.fromAsync(readRdb(path));
     expect(wanted.map(({ key }) => key.toString())).toEqual(['s', 'l', 'set', 'h', 'z']);
     for (const source of [pathToFileURL(path), bytes, ...[1, 2, 7, 1_000].map((n) => inPieces(bytes, n))]) {
-      expect(await all(readRdb(source))).toEqual(wanted);
+      expect(await Array.fromAsync(readRdb(source))).toEqual(wanted);
     }
     for (const source of [42, null, {}] as unknown as RdbSource[]) {
       await expect(inspectRdb(source)).rejects.toThrow(TypeError);
@@ -178,13 +172,13 @@ describe('a source', () => {
     writeFileSync(path, bytes);
     for (const source of [path, bytes, inPieces(bytes, 1), inPieces(bytes, 50)]) {
       const reading = readRdb(source);
-      await expect(all(reading.rest())).rejects.toThrow(TypeError);
-      expect(await all(reading)).toHaveLength(5);
-      expect(Buffer.concat(await all(reading.rest()))).toEqual(tail);
+      await expect(Array.fromAsync(reading.rest())).rejects.toThrow(TypeError);
+      expect(await Array.fromAsync(reading)).toHaveLength(5);
+      expect(Buffer.concat(await Array.fromAsync(reading.rest()))).toEqual(tail);
       expect(reading).toMatchObject({ format: 'REDIS', version: 10, checksum: 'right' });
       expect(reading.aux).toEqual([['redis-ver', '7.0.15']]);
       expect(reading.bytes).toBe(bytes.length - tail.length);
-      await expect(all(reading)).rejects.toThrow('already read');
+      await expect(Array.fromAsync(reading)).rejects.toThrow('already read');
     }
     expect(await inspectRdb(inPieces(bytes, 5))).toMatchObject({ trailingBytes: tail.length });
   });
@@ -204,7 +198,7 @@ describe('a source', () => {
     writeFileSync(path, smallFile());
     const source = createReadStream(path);
     const closed = new Promise<void>((resolve) => source.on('close', resolve));
-    expect(await all(readRdb(source))).toHaveLength(5);
+    expect(await Array.fromAsync(readRdb(source))).toHaveLength(5);
     await closed;
   });
 
@@ -223,7 +217,7 @@ describe('a source', () => {
       yield smallFile().subarray(0, 20);
       throw new Error('the line is dead');
     };
-    await expect(all(readRdb(failing()))).rejects.toThrow('the line is dead');
+    await expect(Array.fromAsync(readRdb(failing()))).rejects.toThrow('the line is dead');
     await expect(inspectRdb(failing())).rejects.toThrow('the line is dead');
   });
 });
@@ -234,7 +228,7 @@ describe('a value that is longer than may be held', () => {
   const bytes = file(stringKey('a', 'short'), set, stringKey('b', 'long'.repeat(10)));
 
   test('is an error that names it', async () => {
-    const reading = all(readRdb(bytes, { valueBytesMax: 140 }));
+    const reading = Array.fromAsync(readRdb(bytes, { valueBytesMax: 140 }));
     await expect(reading).rejects.toMatchObject({
       code: 'TOO_LARGE',
       message: expect.stringContaining('"set"'),
@@ -242,7 +236,9 @@ describe('a value that is longer than may be held', () => {
   });
 
   test('is left out', async () => {
-    const found = await all(readRdb(bytes, { valueBytesMax: 110, oversized: 'omit', strings: true }));
+    const found = await Array.fromAsync(
+      readRdb(bytes, { valueBytesMax: 110, oversized: 'omit', strings: true }),
+    );
     expect(found.map(({ key, value }) => [key, value])).toEqual([
       ['a', 'short'],
       ['set', undefined],
@@ -251,7 +247,9 @@ describe('a value that is longer than may be held', () => {
   });
 
   test('comes in parts, which are written as one', async () => {
-    const parts = await all(readRdb(bytes, { valueBytesMax: 110, oversized: 'parts', strings: true }));
+    const parts = await Array.fromAsync(
+      readRdb(bytes, { valueBytesMax: 110, oversized: 'parts', strings: true }),
+    );
     const ofSet = parts.filter(({ key }) => key === 'set');
     expect(ofSet.map(({ value }) => value)).toEqual([['aa', 'bb'], ['cc', 'dd'], ['ee']]);
     expect(ofSet.map(({ part, more }) => [part, more])).toEqual([
@@ -260,7 +258,7 @@ describe('a value that is longer than may be held', () => {
       [2, false],
     ]);
     const made = await written((target) => writeRdb(target, parts));
-    expect(await all(diffRdb(bytes, made))).toEqual([]);
+    expect(await Array.fromAsync(diffRdb(bytes, made))).toEqual([]);
     await expect(written((target) => writeRdb(target, ofSet.slice(0, 1)))).rejects.toThrow(
       'last part is missing',
     );
@@ -302,9 +300,9 @@ describe('writing', () => {
 
   test('takes what was read of a key that expires later than numbers reach', async () => {
     const expiry = Buffer.from('\xfc\xff\xff\xff\xff\xff\xff\xff\x7f', 'latin1');
-    const late = await all(readRdb(file(expiry, stringKey('k', 'v'))));
+    const late = await Array.fromAsync(readRdb(file(expiry, stringKey('k', 'v'))));
     expect(late).toMatchObject([{ expireAtMs: Number.MAX_SAFE_INTEGER }]);
-    const again = await all(readRdb(await written((target) => writeRdb(target, late))));
+    const again = await Array.fromAsync(readRdb(await written((target) => writeRdb(target, late))));
     expect(again).toMatchObject([{ expireAtMs: Number.MAX_SAFE_INTEGER }]);
   });
 
@@ -312,7 +310,7 @@ describe('writing', () => {
     const options = { version: 12, aux: [['a', 'b']] as const, functions: ['#!lua name=l\n'] };
     const bytes = await written((target) => writeRdb(target, keys, options));
     const reading = readRdb(bytes, { strings: true });
-    const found = await all(reading);
+    const found = await Array.fromAsync(reading);
     expect(reading).toMatchObject({ version: 12, aux: [['a', 'b']], functions: ['#!lua name=l\n'] });
     expect(found.map(({ db, key, type }) => [db, key, type])).toEqual(
       keys
@@ -342,7 +340,7 @@ describe('writing', () => {
   }, async () => {
     const options = { version: 12, compress: false };
     const alone = await written((target) => writeRdb(target, keys, options));
-    const [{ offset = 0 } = {}] = await all(readRdb(alone));
+    const [{ offset = 0 } = {}] = await Array.fromAsync(readRdb(alone));
     const records = alone.subarray(offset, -8);
     // What is collected of these keys, some 700 bytes, comes to stand at the end of the first buffer byte by byte.
     const sizes = Array.from({ length: 800 }, (_, i) => 65_536 - i);
@@ -350,7 +348,7 @@ describe('writing', () => {
       const long: RdbWrittenKey = { key: 'long', type: 'string', value: 'x'.repeat(size) };
       const bytes = await written((target) => writeRdb(target, [long, ...keys], options));
       expect(bytes.subarray(-8 - records.length, -8).equals(records)).toBe(true);
-      const [first] = await all(readRdb(bytes));
+      const [first] = await Array.fromAsync(readRdb(bytes));
       expect(first?.value).toHaveLength(size);
     }
   });
@@ -396,7 +394,7 @@ describe('writing', () => {
 
   test('takes groups that have consumers of the same names', async () => {
     const stream = streamOf([group('f', 'c', 'd'), group('g', 'd', 'c')]);
-    const [found] = await all(
+    const [found] = await Array.fromAsync(
       readRdb(await written((target) => writeRdb(target, [stream, { ...stream, key: 'l' }]))),
     );
     expect(found?.value).toMatchObject({ groups: [{ consumers: [{}, {}] }, { consumers: [{}, {}] }] });
@@ -483,7 +481,7 @@ describe('differences', () => {
   test('are told with what changed', async () => {
     const due = Buffer.concat([Buffer.of(0xfc, 5, 0, 0, 0, 0, 0, 0, 0), stringKey('c', '3')]);
     const after = file(due, stringKey('d', '4'), stringKey('b', 'other'));
-    expect(await all(diffRdb(before, after, { strings: true }))).toEqual([
+    expect(await Array.fromAsync(diffRdb(before, after, { strings: true }))).toEqual([
       { kind: 'removed', db: 0, key: 'a', before: { type: 'string' } },
       {
         kind: 'changed',
@@ -510,7 +508,11 @@ describe('differences', () => {
     const [good, bad] = [temporary.path('good.rdb'), temporary.path('bad.rdb')];
     writeFileSync(good, before);
     writeFileSync(bad, before.subarray(0, 20));
-    await expect(all(diffRdb(good, bad))).rejects.toMatchObject({ code: 'CORRUPT', path: bad, offset: 20 });
+    await expect(Array.fromAsync(diffRdb(good, bad))).rejects.toMatchObject({
+      code: 'CORRUPT',
+      path: bad,
+      offset: 20,
+    });
   });
 
   test('need no more memory for more keys', { timeout: 60_000 }, async () => {
@@ -537,8 +539,8 @@ describe('options', () => {
     const misspelled = { slot: true } as object;
     await expect(inspectRdb(bytes, misspelled)).rejects.toThrow("unknown option 'slot'");
     await expect(checkRdb(bytes, misspelled)).rejects.toThrow(TypeError);
-    await expect(all(diffRdb(bytes, bytes, misspelled))).rejects.toThrow(TypeError);
-    await expect(all(rdbJson(bytes, misspelled))).rejects.toThrow(TypeError);
+    await expect(Array.fromAsync(diffRdb(bytes, bytes, misspelled))).rejects.toThrow(TypeError);
+    await expect(Array.fromAsync(rdbJson(bytes, misspelled))).rejects.toThrow(TypeError);
     await expect(convertRdb(bytes, 'never.rdb', misspelled)).rejects.toThrow(TypeError);
     await expect(writeRdb('never.rdb', [], misspelled)).rejects.toThrow(TypeError);
     expect(() => readRdb(bytes, misspelled)).toThrow(TypeError);
@@ -563,7 +565,7 @@ describe('options', () => {
     ['prefix', convertRdb, ['a']],
     ['slots', (bytes, _, options) => inspectRdb(bytes, options), 'yes'],
     ['tmpDir', (bytes, _, options) => checkRdb(bytes, options), 5],
-    ['canonical', (bytes, _, options) => all(rdbJson(bytes, options)), 'yes'],
+    ['canonical', (bytes, _, options) => Array.fromAsync(rdbJson(bytes, options)), 'yes'],
   ])('%s of another kind is refused, and leaves nothing behind', async (name, tool, value) => {
     using temporary = new Temporary();
     const refusal = await tool(smallFile(), temporary.path('out.rdb'), { [name]: value }).catch(
@@ -579,7 +581,7 @@ describe('options', () => {
     const options: ReadOptions = { strings: true };
     const reading = readRdb(bytes, options);
     expectTypeOf(reading).toEqualTypeOf<RdbReading<RdbKey<RdbBytes> | RdbOmittedKey<RdbBytes>>>();
-    expect((await all(reading))[0]?.key).toBe('s');
+    expect((await Array.fromAsync(reading))[0]?.key).toBe('s');
     const oversized = options.oversized ?? 'omit';
     expectTypeOf(readRdb(bytes, { strings: true, oversized })).toEqualTypeOf(reading);
     expectTypeOf(readRdb(bytes, { strings: true })).toEqualTypeOf<RdbReading<RdbKey<string>>>();
@@ -594,8 +596,8 @@ describe('options', () => {
     const tools: ((source: RdbSource, options: object) => Promise<unknown>)[] = [
       inspectRdb,
       checkRdb,
-      (source, options) => all(rdbJson(source, options)),
-      (source, options) => all<RdbKey>(readRdb(source, options)),
+      (source, options) => Array.fromAsync(rdbJson(source, options)),
+      (source, options) => Array.fromAsync<RdbKey>(readRdb(source, options)),
       (source, options) => convertRdb(source, temporary.path('out.rdb'), options),
     ];
     for (const tool of tools) {

@@ -119,9 +119,7 @@ export class RedisTarget {
     const byServer = new Map<string, RestoreKey[]>();
     for (const key of keys) {
       const server = this.#serverOf(key.slot);
-      const asked = byServer.get(server) ?? [];
-      asked.push(key);
-      byServer.set(server, asked);
+      byServer.getOrInsert(server, []).push(key);
     }
     const verdicts = new Map<RestoreKey, Verdict | undefined>();
     const restoring = Array.from(byServer, async ([server, asked]) => {
