@@ -94,6 +94,7 @@ mod tests {
         adders
             .into_iter()
             .for_each(|adder| adder.join().expect("no panic"));
+        assert_eq!(queue.oldest(), None);
     }
 
     /// Runs all interleavings with at most `preemptions` preemptions. More of them take minutes and find

@@ -43,15 +43,19 @@ impl<T> DerefMut for MutexGuard<'_, T> {
 pub(crate) struct Condvar(loom::sync::Condvar);
 
 impl Condvar {
-    pub(crate) fn notify_one(&self) {
+    /// Returns false, because loom does not tell whether a thread was waiting.
+    pub(crate) fn notify_one(&self) -> bool {
         self.0.notify_one();
+        false
     }
 
-    /// Never times out. A lost wake-up is then a deadlock, which loom reports, instead of a delay.
-    pub(crate) fn wait_for<T>(&self, guard: &mut MutexGuard<'_, T>, _timeout: Duration) {
+    /// Returns whether it timed out, which it never does. A lost wake-up is then a deadlock, which loom reports,
+    /// instead of a delay.
+    pub(crate) fn wait_for<T>(&self, guard: &mut MutexGuard<'_, T>, _timeout: Duration) -> bool {
         guard.0 = guard
             .0
             .take()
             .map(|locked| self.0.wait(locked).expect("no panic"));
+        false
     }
 }
