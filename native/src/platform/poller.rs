@@ -1,9 +1,9 @@
 //! Unix domain sockets for a thread without an event loop. Only Linux needs them, because only Linux has
 //! `shared_memory.rs`. `no_poller.rs` replaces this file on other systems.
 
-use crate::sync::Mutex;
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Registry, Token, Waker};
+use parking_lot::FairMutex;
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::fd::{AsRawFd, BorrowedFd};
@@ -15,7 +15,7 @@ const SOCKET: Token = Token(1);
 
 /// Lets one thread sleep until any of several sockets has an event. Each event is reported once.
 pub struct Poller {
-    poll: Mutex<(Poll, Events)>,
+    poll: FairMutex<(Poll, Events)>,
     registry: Registry,
     waker: Waker,
 }
@@ -27,7 +27,7 @@ impl Poller {
         Ok(Poller {
             registry: poll.registry().try_clone()?,
             waker: Waker::new(poll.registry(), INTERRUPT)?,
-            poll: Mutex::new((poll, Events::with_capacity(64))),
+            poll: FairMutex::new((poll, Events::with_capacity(64))),
         })
     }
 
