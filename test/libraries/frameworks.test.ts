@@ -10,6 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { isClosedCleanly, shardDirectory } from '../../dist/disk/identity.js';
 import { PROBLEM_NAMES } from '../../dist/status/problems.js';
@@ -148,6 +149,8 @@ describe.each(FRAMEWORKS)('$name', { timeout: TIMEOUT_MS }, (framework) => {
     const { server, get } = await serve(project, framework.dev);
     for (let edits = 1; edits <= 12; edits++) {
       const { visits } = await get();
+      // Vite's watcher drops a change that follows another within 50 ms.
+      await sleep(100);
       appendFileSync(join(project, framework.recipe), `globalThis.edits = ${edits};\n`);
       await expect.poll(() => get(), WAIT).toMatchObject({ edits });
       expect((await get()).visits).toBeGreaterThan(visits + 1);
