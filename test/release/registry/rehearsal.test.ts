@@ -141,12 +141,12 @@ function newProject(): string {
 }
 
 test.for([
-  ['npm', 'npm'],
-  ['pnpm', installed('pnpm/bin/pnpm.mjs')],
-  ['Yarn 1', installed('yarn/bin/yarn.js')],
+  ['npm', ['npm']],
+  ['pnpm', ['node', installed('pnpm/bin/pnpm.mjs')]],
+  ['Yarn 1', [installed('yarn/bin/yarn.js')]],
 ] as const)('%s installs the release by name, and it runs without Rust', async ([, manager]) => {
   const project = newProject();
-  await run([manager, 'add', 'holdfast', `--registry=${registry.url}`], project);
+  await run([...manager, 'add', 'holdfast', `--registry=${registry.url}`], project);
   expect(await run(['node', 'main.mjs'], project)).toBe('1');
   expect(await run(['node_modules/.bin/holdfast', '--version'], project)).toBe(CANDIDATE);
   expect(readdirSync(project, { recursive: true }).join()).not.toContain(`${OTHER}.node`);
