@@ -13,7 +13,10 @@ const registry = new FinalizationRegistry<Closable>((resource) => {
   Promise.try(() => resource.close()).catch(logBug);
 });
 
-/** Returns a guard that closes `resource`: on request, or else when the guard is collected. `resource` must not refer to it. */
+/**
+ * Returns a guard that closes `resource`: on request, or else when the guard is collected. So `resource` must not refer to
+ * the guard.
+ */
 export function closedIfDropped(resource: Closable): { close(): Promise<void> } {
   const guard = {
     async close(): Promise<void> {

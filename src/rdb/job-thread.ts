@@ -8,7 +8,7 @@ import { isBug } from '../base/bugs.ts';
 import { HoldfastError, postableBug } from '../base/errors.ts';
 import { codeOf, isError } from '../base/kinds.ts';
 import { shortageOf } from '../base/shortage.ts';
-import { nextTurn as immediate } from '../base/timers.ts';
+import { clearTimeout, nextTurn as immediate, setTimeout } from '../base/timers.ts';
 import { ThreadLink } from '../native/thread-link.ts';
 import { READ_WITHOUT_WAITING } from '../platform/files.ts';
 import { CorruptRdbError, ownCode } from './corrupt.ts';
@@ -27,6 +27,11 @@ import { type OpenSource, openFile } from './source.ts';
 const READ_BYTES = 128 * 1024;
 /** Bytes to read between two progress messages. Messages from the caller are only processed in between. */
 const PROGRESS_BYTES = 4 * 1024 * 1024;
+/**
+ * How long a reader may leave a chunk unread before its job gives up its place in the pool. Every reader pauses briefly.
+ * Without this delay, all queued jobs would soon be running, each with its file and its buffers.
+ */
+const STALLED_MS = 250;
 
 /** Thrown at the next step after a job was cancelled. */
 class Cancelled extends Error {}
@@ -54,7 +59,7 @@ export class Client {
     return this.#ending.signal;
   }
 
-  /** Resolves when the job ends, or first has to wait for others: for the reader of its chunks, or the writer of a pipe. */
+  /** Resolves when the job ends, when its reader has stalled, or when it opens a pipe, whose writer may never come. */
   get released(): Promise<void> {
     return this.#released.promise;
   }
@@ -77,11 +82,16 @@ export class Client {
 
   async piece(bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
-    if (this.#credit === 0) this.#released.resolve();
-    while (this.#credit === 0 && !this.signal.aborted) await once(this.#port, 'message');
+    if (this.#credit === 0) await this.#waitForCredit();
     this.signal.throwIfAborted();
     this.#credit--;
     this.#link.tell('piece', bytes);
+  }
+
+  async #waitForCredit(): Promise<void> {
+    const stalled = setTimeout(this.#released.resolve, STALLED_MS);
+    while (this.#credit === 0 && !this.signal.aborted) await once(this.#port, 'message');
+    clearTimeout(stalled);
   }
 
   end(outcome: Outcome): void {
@@ -146,7 +156,7 @@ type Run<O> = (order: O, client: Client) => Promise<unknown>;
 /**
  * Runs a job with `run`. Failures and bugs are sent to the caller as an {@link Outcome}.
  *
- * Resolves as soon as the job waits for others, so that the pool gives this thread the next job as well. Otherwise a loop
+ * Resolves early if the job is {@link Client.released}, so that the pool gives this thread the next job as well. Otherwise a loop
  * over the chunks of one job that awaits another job would wait forever once all threads are taken.
  */
 export async function serve<O extends object>(job: Job<O>, run: Run<O>): Promise<void> {

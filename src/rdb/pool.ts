@@ -217,7 +217,7 @@ function failureOf({ code, message, fault, shortage }: Outcome & { kind: 'failed
   return new HoldfastError(code, message, { cause: shortage && shortageError(shortage) });
 }
 
-/** Ends the threads. Running jobs are completed first, but those that have had to wait for their caller fail. */
+/** Ends the threads. Running jobs are completed first, but those whose reader has stalled fail. */
 export async function closePool(): Promise<void> {
   const closing = current;
   current = undefined;

@@ -6,8 +6,8 @@ import { HoldfastError } from '../base/errors.ts';
 import { checkPathPermission } from '../base/permissions.ts';
 
 /**
- * Throws if the path is a pipe, a device or a directory, or if the application may not read it. Missing files are reported later by the code that
- * opens them.
+ * Throws if the path is a pipe, a device or a directory, or if the application may not read it. Missing files are
+ * reported later by the code that opens them.
  *
  * @throws HoldfastError `IO`.
  */

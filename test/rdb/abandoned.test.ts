@@ -1,5 +1,6 @@
 /** A reader that stops without leaving its loop, or that starts other jobs inside it, harms nothing else. */
 import { execFile, execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
@@ -90,6 +91,24 @@ test('jobs can be nested with a single thread, which outlives its idle time mean
     }
     console.log(count);`;
   expect(await run(program)).toBe('100000\n100000');
+});
+
+test.runIf(has('Linux'))('jobs whose readers pause only briefly still take turns', async () => {
+  using keyspace = new Keyspace();
+  for (let n = 0; n < 20_000; n++) keyspace.set(`key:${n}`, randomBytes(400).toString('hex'));
+  await keyspace.save(temporary.path('long.rdb'));
+  const program = `
+    const jobs = Array.from({ length: 3 }, () => rdbJson(other));
+    let openFiles = 0;
+    await Promise.all(jobs.map(async (job) => {
+      for await (const _ of job) {
+        await sleep(50);
+        openFiles = Math.max(openFiles, fs.readdirSync('/proc/self/fd').filter(isOurs).length);
+      }
+    }));
+    console.log(openFiles);`;
+  // On a busy machine, one reader may really stall.
+  expect(Number(await run(program, temporary.path('long.rdb')))).toBeLessThan(3);
 });
 
 test.runIf(has('Linux'))('a job that waits for a pipe leaves its thread to other jobs', async () => {
