@@ -14,8 +14,8 @@ import type { Request, RequestRunner, Watch } from '../executor.ts';
 export class Watcher {
   readonly #id = randomBytes(8).readBigInt64LE().toString();
   readonly #known = new Set<string>();
-  /** The keys of each request. Different requests may have gone to different shards. */
-  readonly #batches: { database: number; keys: Buffer[] }[] = [];
+  /** The keys of each request, as `keyId` returns them. Different requests may have gone to different shards. */
+  readonly #batches: { database: number; keys: string[] }[] = [];
   #bytes = 0;
 
   /**
@@ -30,9 +30,8 @@ export class Watcher {
       throw errorOfLine(`ERR watched keys are limited to ${limits.watchedBytesMax} bytes`);
     }
     for (const key of added) this.#known.add(`${database} ${key}`);
-    const batch = added.map((key) => Buffer.from(key, 'latin1'));
-    this.#batches.push({ database, keys: batch });
-    return { ...watchRequest(this.#id, batch), database };
+    this.#batches.push({ database, keys: added });
+    return { ...watchRequest(this.#id, added.map(bytesOfKeyId)), database };
   }
 
   /** Returns a transaction that ends the watches. It fails with `CONFLICT`, or has the replies of `requests`. */
@@ -48,10 +47,14 @@ export class Watcher {
 
   #unwatches(): Request[] {
     return this.#batches.map(({ database, keys }) => ({
-      ...requestOf(['HOLDFAST.UNWATCH', this.#id, ...keys]),
+      ...requestOf(['HOLDFAST.UNWATCH', this.#id, ...keys.map(bytesOfKeyId)]),
       database,
     }));
   }
+}
+
+function bytesOfKeyId(id: string): Buffer {
+  return Buffer.from(id, 'latin1');
 }
 
 /** A watch in a keyspace or store. It belongs to no connection and no leader. */

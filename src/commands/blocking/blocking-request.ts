@@ -3,7 +3,7 @@
  */
 
 import { isUint8Array } from 'node:util/types';
-import { keptCopy } from '../../base/kept-bytes.ts';
+import { keptArguments } from '../../base/kept-bytes.ts';
 import type { Argument, ReplyValue, WaiterKind } from '../../native/addon.ts';
 import type { Request } from '../executor.ts';
 
@@ -224,11 +224,12 @@ export function mayBlock({ name }: Request['command']): boolean {
 export function parseBlocking(request: Request): BlockingRequest | undefined {
   const parse = PARSERS.get(request.command.name);
   // The caller may reuse its Buffers while the request waits.
-  return parse?.({ ...request, argv: request.argv.map(keptArgument) });
+  return parse?.({ ...request, argv: keptArguments(request.argv) });
 }
 
-function keptArgument(argument: Argument): Argument {
-  return typeof argument === 'object' ? keptCopy(argument) : argument;
+/** Like {@link parseBlocking}, but copies nothing, for a caller that does not keep the result. */
+export function inspectBlocking(request: Request): BlockingRequest | undefined {
+  return PARSERS.get(request.command.name)?.(request);
 }
 
 function positiveOf(argument: Argument | undefined): number | undefined {

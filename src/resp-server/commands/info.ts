@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { hostname, machine, release, type } from 'node:os';
 import { keyId } from '../../commands/arguments.ts';
-import { parseBlocking } from '../../commands/blocking/blocking-request.ts';
+import { inspectBlocking } from '../../commands/blocking/blocking-request.ts';
 import { wallMsOf } from '../../native/keyspace-clock.ts';
 import { mainThreadSeconds } from '../../platform/system.ts';
 import { array, bulk, integer } from '../../resp/codec/encode.ts';
@@ -197,7 +197,7 @@ function blockingKeyFields(clients: readonly Client[]): Field[] {
   for (const { blocking, database } of clients) {
     for (const argv of blocking.requests) {
       const command = storeCommandOf(nameOf(argv[0]));
-      for (const key of (command && parseBlocking({ argv, command })?.keys) ?? []) {
+      for (const key of (command && inspectBlocking({ argv, command })?.keys) ?? []) {
         all.add(`${database} ${keyId(key)}`);
         if (command?.name === 'xreadgroup') ofGroups.add(`${database} ${keyId(key)}`);
       }

@@ -6,7 +6,7 @@
 import type { Duplex } from 'node:stream';
 import type { HoldfastError } from '../../base/errors.ts';
 import { stopwatchMs } from '../../base/histogram.ts';
-import { keptCopy } from '../../base/kept-bytes.ts';
+import { keptArguments } from '../../base/kept-bytes.ts';
 import { limits } from '../../base/limits.ts';
 import { clearTimeout, setImmediate, setTimeout } from '../../base/timers.ts';
 import { firstEvent } from '../../base/wait.ts';
@@ -496,5 +496,5 @@ export class Connection implements ClientConnection {
 
 /** Replaces the arguments of a blocked request by copies. It changes the array, to which several waiting steps refer. */
 function detachFromInput(argv: Buffer[]): void {
-  for (const [at, argument] of argv.entries()) argv[at] = keptCopy(argument);
+  for (const [at, copy] of keptArguments<never>(argv).entries()) argv[at] = copy;
 }

@@ -4,8 +4,9 @@
  */
 
 import { type HoldfastError, REDACTED, takesPassword } from '../../base/errors.ts';
+import { keptArguments } from '../../base/kept-bytes.ts';
 import { watchRequest } from '../../commands/api/watch.ts';
-import { mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.ts';
+import { inspectBlocking, mayBlock } from '../../commands/blocking/blocking-request.ts';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.ts';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.ts';
 import type { CommandFact, Encoded } from '../../native/addon.ts';
@@ -441,7 +442,7 @@ export class Dispatcher {
     if (this.#overdueReply !== undefined) return this.#overdueReply;
     const { protocol } = this.client;
     if (command.write) this.noteWrites([{ argv, command }]);
-    const wait = parseBlocking({ argv, command });
+    const wait = inspectBlocking({ argv, command });
     if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
     if (this.logRequests > 0 && !command.write && command.keys === 'all') return undefined;
@@ -520,7 +521,8 @@ export class Dispatcher {
     if (command === undefined || !mayBlock(command)) return unknownCommand(argv, this.server);
     if (this.waits.has(String(id))) return encode.error('ERR another wait has this id');
     this.noteWrites([{ argv, command }]);
-    this.waits.add(String(id), blockedRequest(this.#executor, { argv, command }, undefined, this.client));
+    const request = { argv: keptArguments<never>(argv), command };
+    this.waits.add(String(id), blockedRequest(this.#executor, request, undefined, this.client));
     return encode.OK;
   }
 

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { keptCopy } from '../../base/kept-bytes.ts';
 import type { Request } from '../../commands/executor.ts';
 import type { CommandFact, Encoded } from '../../native/addon.ts';
 import type { Dispatched } from '../command.ts';
@@ -48,7 +49,7 @@ export class RefusedScripts {
       const sha = createHash('sha1').update(source).digest('hex');
       if (!isRefused) this.#sources.delete(sha);
       // Without a copy, the source would keep the whole input buffer alive.
-      else if (this.#sources.size < SCRIPTS_MAX) this.#sources.set(sha, Buffer.from(source));
+      else if (this.#sources.size < SCRIPTS_MAX) this.#sources.set(sha, keptCopy(source));
     }
   }
 }

@@ -11,7 +11,7 @@ import { backOff } from '../../base/backoff.ts';
 import { logBug } from '../../base/bugs.ts';
 import { setImmediate } from '../../base/timers.ts';
 import { firstEvent } from '../../base/wait.ts';
-import { type BlockingRequest, mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.ts';
+import { type BlockingRequest, inspectBlocking, mayBlock } from '../../commands/blocking/blocking-request.ts';
 import { native } from '../../native/addon.ts';
 import { GOODBYE_PUSH } from '../../resp/codec/goodbye.ts';
 import { ReplySplitter } from '../../resp/codec/reply-splitter.ts';
@@ -206,7 +206,7 @@ function isWait({ name }: SentRequest): boolean {
 
 function blockingOf(request: SentRequest): BlockingRequest | undefined {
   const command = storeCommandOf(request.name);
-  return command && mayBlock(command) ? parseBlocking({ argv: request.decode(), command }) : undefined;
+  return command && mayBlock(command) ? inspectBlocking({ argv: request.decode(), command }) : undefined;
 }
 
 /** Like `Buffer.concat`, but does not copy a single piece. */
