@@ -16,8 +16,9 @@ export function oldGenerationBytes(): number {
   const { heap_size_limit: heapBytes } = getHeapStatistics();
   if (process.versions.bun !== undefined) return heapBytes;
   const givenMib = numberOfFlag('--max-old-space-size');
-  if (givenMib !== undefined && numberOfFlag('--max-old-space-size-percentage') === undefined)
-    return Math.min(givenMib * MIB, heapBytes);
+  // A flag that exceeds the heap has had no effect: the application has set `NODE_OPTIONS` after its start, as dotenv does.
+  const isApplied = givenMib !== undefined && givenMib * MIB < heapBytes;
+  if (isApplied && numberOfFlag('--max-old-space-size-percentage') === undefined) return givenMib * MIB;
   // With little memory, V8 chooses a smaller young generation than `youngMib` may assume.
   return Math.max(heapBytes - youngMib() * MIB, heapBytes / 8);
 }

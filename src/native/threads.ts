@@ -13,7 +13,7 @@ const INHERITED = [
   /^--(no-)?(tls-m(in|ax)-|tls-keylog|trace-tls|use-system-ca|use-env-proxy|max-http-header-size|insecure-http-parser)/,
   /^--(enable-source-maps|no-warnings|preserve-symlinks)/,
   // Without the hooks of Yarn Plug'n'Play, a thread could not load its own code.
-  /\.pnp\.(cjs|loader\.mjs)"?$/,
+  /^(-r|--require|--import|--(experimental-)?loader)[=\s].*\.pnp\.(cjs|loader\.mjs)"?$/,
 ];
 
 /** Returns flags for this thread's socket defaults, which the application can also have changed with a function. */

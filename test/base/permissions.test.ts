@@ -70,6 +70,17 @@ test('a call that needs a socket or a thread names its flag', async () => {
   expect(withoutThreads).toEqual(calls.map(() => 'NOT_SUPPORTED --allow-worker'));
 });
 
+test('a store with dir names the real obstacle instead of a flag that would not help', async () => {
+  expect(await outcomes(['--permission'], ["use({ dir: at('data') })"])).toEqual([
+    expect.stringMatching(/^NOT_SUPPORTED .*disables fsync/),
+  ]);
+});
+
+test("a permission for Yarn's hook is not mistaken for the hook", async () => {
+  const flags = [...THREADS, `--allow-fs-read=${dir}/.pnp.cjs`];
+  expect(await outcomes(flags, ['use({ resp: { port: 0 } })'])).toEqual(['ok']);
+});
+
 test.runIf(has('Linux'))('a refused wait leaks no descriptor', async () => {
   const count = "readdirSync('/proc/self/fd').length";
   const wait = `${WAITS[0]}.catch(() => {})`;

@@ -1,4 +1,4 @@
-/** Our threads connect as the application's thread does, wherever the application got its settings. */
+/** Our threads connect with the application's flags, variables, and defaults for DNS and sockets. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test, vi } from 'vitest';

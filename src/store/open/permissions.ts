@@ -1,13 +1,14 @@
 import { join } from 'node:path';
-import { checkPathPermission, checkPermission } from '../../base/permissions.ts';
+import { checkPathPermission, checkPermission, checkSyncPermission } from '../../base/permissions.ts';
 import { bucketOf } from '../../options/archive-location.ts';
 import type { CheckedOptions } from '../../options/open.ts';
 
 /** Throws if the store's threads would do what the permission model of Node.js denies to the application. */
-export function checkPermissions({ replicated, resp, backup }: CheckedOptions): void {
+export function checkPermissions({ replicated, dir, resp, backup }: CheckedOptions): void {
   if (!replicated && resp === undefined) return;
-  checkPermission('worker', 'the threads of a store with peers, dir, backup or resp');
-  checkPermission('net', 'the sockets of a store with peers, dir, backup or resp');
+  if (dir !== undefined) checkSyncPermission();
+  checkPermission('worker', 'the threads of a store with peers, backup or resp');
+  checkPermission('net', 'the sockets of a store with peers, backup or resp');
   if (resp?.path !== undefined) checkPathPermission('write', resp.path);
   if (backup === undefined || bucketOf(backup.archive) !== undefined) return;
   const objects = join(backup.archive, '*');
