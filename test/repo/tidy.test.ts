@@ -189,7 +189,6 @@ const RULES: readonly Rule[] = [
       file('native/src/platform/unix/clock.rs', 'unsafe { libc::clock_gettime(clock, &mut time) };'),
       file('native/src/rdb/tests/file.rs', 'assert_eq!(code, libc::EINVAL);'),
       file('native/src/structure/bits.rs', '#[cfg(target_arch = "x86_64")]\nfn pairs() { bytes.windows(2) }'),
-      file('native/src/heap.rs', '#[cfg_attr(target_env = "msvc", link_name = "?_mi_thread_id@@YA_KXZ")]'),
     ],
   },
   {

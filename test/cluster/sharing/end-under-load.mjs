@@ -72,7 +72,7 @@ async function main(dir, countPath) {
     return once(writer, 'exit');
   };
   // Node.js starts the threads of libuv's pool with their first job, and keeps them.
-  await stat(dir);
+  await stat(countPath);
   let first;
   for (const end of [close, (writer) => writer.terminate(), close]) {
     await end(await startWriter(shared));

@@ -228,15 +228,13 @@ export function nodeApiUses(file: SourceFile): string[] {
 /** The C library, the API of Windows, or a condition on the operating system. */
 const RUST_PLATFORM_USE =
   /\b(?:libc|windows_sys)\b|\bos::(?:unix|windows|fd|linux|macos)\b|\bcfg(?:_attr|!)?\([^;{]*\b(?:target_(?:os|env|family|vendor)|unix|windows)\b/;
-/** The name of an internal symbol of mimalloc for Microsoft's compiler, which has to stand at its declaration. */
-const MSVC_LINK_NAME = /cfg_attr\(\s*target_env = "msvc",\s*link_name/g;
 
 /** Rust that depends on the operating system outside of the module for that. Tests may depend on it. */
 export function rustPlatformUses(file: SourceFile): string[] {
   const isChecked =
     /^native\/src\/(?!platform\/).*\.rs$/.test(file.path) && !/\/(?:tests|testing)\b/.test(file.path);
   if (!isChecked) return [];
-  const found = RUST_PLATFORM_USE.exec(productCode(file.text).replaceAll(MSVC_LINK_NAME, ''));
+  const found = RUST_PLATFORM_USE.exec(productCode(file.text));
   return found === null ? [] : [`${file.path}: ${found[0]} belongs in native/src/platform`];
 }
 

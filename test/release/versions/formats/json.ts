@@ -45,6 +45,7 @@ export const OTHER_PARSERS: Readonly<Record<string, string>> = {
   'engine/light-client/engine.ts': 'the format `status`',
   'commands/json/schema.ts': "the application's values",
   'base/json-shape.ts': 'texts for the callers of `parseJson`',
+  'base/node-flags.ts': 'a variable that the threads of one process pass on',
   'options/value-kinds.ts': "the user's list of secrets",
   'rdb/tools/tools.ts': 'results of the addon',
   'resp-server/shared/shared-value.ts': 'memory that the threads of one process share',

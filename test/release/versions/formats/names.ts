@@ -34,7 +34,7 @@ const itemsOf = (list: string) => new RegExp(`'(\\w+)'(?<=const ${list} = \\[[^\
 
 /** Strings in capitals that are not recorded: system errors, codes that stay in their process, and Redis's own words. */
 const OTHER_WORDS = [
-  'EADDRINUSE|ECONNREFUSED|EEXIST|ENODATA|ENOENT|ENOTFOUND|EPERM|EREFUSED|ESERVFAIL',
+  'EADDRINUSE|ECONNREFUSED|EEXIST|ENODATA|ENOENT|ENOTFOUND|EPERM|EREFUSED|ESERVFAIL|UNSPECIFIED',
   'HOLDFAST_\\w+|KEYS_DROPPED',
   'AUTH|DBSIZE|EXEC|FLUSHALL|FLUSHDB|HELLO|MULTI|OK|PING|P?SUBSCRIBE|REDIS|SETNAME',
 ].join('|');
