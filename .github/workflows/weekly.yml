@@ -39,7 +39,7 @@ jobs:
       - uses: actions/setup-node@949feb2413d6458794dcd2491c4babbbce0c15c1 # v7.1.0
         with:
           node-version: 26
-      - run: rustup toolchain install nightly && cargo install --locked cargo-fuzz
+      - run: rustup update stable --no-self-update && cargo install --locked cargo-fuzz
       - run: npm ci
       - run: npm run fuzz -- 120
       - run: HOLDFAST_FUZZ_RUNS=10000 npx vitest run test/resp-server/fuzz.test.ts
@@ -57,7 +57,7 @@ jobs:
         checker: [address, thread]
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
-      - run: rustup toolchain install nightly
+      - run: rustup update stable --no-self-update
       - run: bash native/sanitize ${{ matrix.checker }}
   advisories:
     runs-on: ubuntu-latest
