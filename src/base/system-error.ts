@@ -1,4 +1,5 @@
-import { getSystemErrorMap } from 'node:util';
+// Deno has no `getSystemErrorMap`, so a named import would fail before `checkRuntime` can name the runtime.
+import util from 'node:util';
 import { codeOf } from './kinds.ts';
 
 /** The texts of the C library for the shortages that `rmSync` reports without a code. */
@@ -20,12 +21,12 @@ export function systemCodeOf(error: Error): string | undefined {
 
 /** Returns the code and the text of a negative error number, such as `ENOENT` and "no such file or directory". */
 export function describeErrno(errno: number): readonly [code: string, reason: string] {
-  return getSystemErrorMap().get(errno) ?? ['EIO', 'i/o error'];
+  return util.getSystemErrorMap().get(errno) ?? ['EIO', 'i/o error'];
 }
 
 /** Returns the negative error number of a code. Windows has other numbers than those of `os.constants.errno`. */
 export function errnoOf(code: string): number | undefined {
-  return [...getSystemErrorMap()].find(([, [name]]) => name === code)?.[0];
+  return [...util.getSystemErrorMap()].find(([, [name]]) => name === code)?.[0];
 }
 
 /**
