@@ -7,8 +7,6 @@ import { dirname, join } from 'node:path';
 /** Matches what `tools/bundle.mjs` substitutes for `import.meta.url`: the module's unbundled location. */
 const OWN_URL = /(?:new URL\("([^"]+)", )?new URL\("([^"]+)", import\.meta\.url\)\.href/g;
 const RELATIVE_MODULE = /["'](\.\.?\/[^"']+\.c?js)["']/g;
-/** tsc copies the specifiers of the source into the declarations, and resolves both endings to the `.d.ts` file. */
-const RELATIVE_TYPES = /["'](\.\.?\/[^"']+)\.[jt]s["']/g;
 const PAGE = /\b(docs\/[\w/-]+|CHANGELOG)\.md/g;
 
 /** Returns the relative paths of the modules that `code` imports, requires, or starts as a thread or process. */
@@ -21,8 +19,7 @@ function modulesOf(code) {
  * Returns the relative paths of the declaration files that `types` imports, ignoring examples in comments.
  */
 function typesOf(types) {
-  const code = types.replace(/^\s*(\/\*\*|\*).*/gm, '');
-  return [...code.matchAll(RELATIVE_TYPES)].map(([, path]) => `${path}.d.ts`);
+  return modulesOf(types.replace(/^\s*(\/\*\*|\*).*/gm, '')).map((path) => path.replace(/js$/, 'd.ts'));
 }
 
 /** Returns `entries` plus all code and declaration files reachable from them. */

@@ -7,7 +7,7 @@
 // `--no-types` skips the declarations, which take most of the time. `npm run check` fails without them.
 // `--package DIR` writes to DIR instead and omits source maps, because the package ships no sources.
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, posix, relative, resolve, sep } from 'node:path';
@@ -21,6 +21,7 @@ import { referenceFrom, writeTracedFiles } from './traced-files.mjs';
 const ROOT = resolve(import.meta.dirname, '..');
 const SRC = join(ROOT, 'src');
 const ADDON = join(SRC, 'native', 'addon.ts');
+const TYPESCRIPT_IMPORT = /(\b(?:from |import[ (])['"]\.[^'"]*)\.ts(?=['"])/g;
 
 /** Entry modules: those that start a thread, or that `open()` imports lazily. Keys appear in chunk names. */
 const STARTS = {
@@ -107,6 +108,11 @@ function writeTypes() {
   if (values.package !== undefined) args.push('--checkers', '1');
   const { status } = spawnSync(process.execPath, args, { cwd: ROOT, stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
+  // tsc copies the sources' specifiers into the declarations, but the package has only JavaScript files.
+  for (const path of globSync('**/*.d.ts', { cwd: dir })) {
+    const types = readFileSync(join(dir, path), 'utf8');
+    writeFileSync(join(dir, path), types.replace(TYPESCRIPT_IMPORT, '$1.js'));
+  }
 }
 
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
