@@ -23,7 +23,7 @@ runs:
         shared-key: ${{ inputs.cache-key }}
         workspaces: |
           native -> target
-    - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+    - uses: actions/cache@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
       with:
         path: ~/.cache/holdfast-ci
         key: servers-${{ inputs.cache-key }}-${{ hashFiles('.ci/install') }}
