@@ -1,5 +1,5 @@
 import { Keyspace } from 'holdfast';
-import { Redis as Client } from 'ioredis';
+import { Redis as Client, Command } from 'ioredis';
 import type { Redis, ServerKind } from '../support/redis.ts';
 import { comparable, equal, meantDifference } from './compare.ts';
 import type { Comparable, Request } from './families/family.ts';
@@ -73,9 +73,13 @@ export class Pair implements AsyncDisposable {
   }
 
   async #askRedis([name = '', ...words]: Request): Promise<unknown> {
-    // The client reshapes replies of commands that it knows by their names in lower case.
+    // The client reshapes the arguments of commands that it knows by their names in lower case.
     const sent = UNKNOWN.test(String(name)) ? String(name) : String(name).toUpperCase();
-    return this.#client.callBuffer(sent, ...words).catch((error: unknown) => error);
+    const command = new Command(sent, words);
+    // It would also flatten the pairs in a RESP3 reply, whatever the case of the name.
+    command.transformReply = (reply) => reply;
+    this.#client.sendCommand(command);
+    return command.promise.catch((error: unknown) => error);
   }
 
   #askKeyspace([name = '', ...words]: Request): unknown {
