@@ -170,7 +170,9 @@ describe('after close', () => {
 
   test('forgotten clients keep neither the process nor the memory', { timeout: 120_000 }, async () => {
     const program = fileURLToPath(new URL('programs/many-stores.mjs', import.meta.url));
-    const { stdout } = await promisify(execFile)(process.execPath, ['--expose-gc', program, '600']);
+    // Each of V8's compiler threads keeps its own malloc arena, and together they grow by up to 90 MB.
+    const flags = ['--expose-gc', '--no-concurrent-recompilation'];
+    const { stdout } = await promisify(execFile)(process.execPath, [...flags, program, '600']);
     const { residentBytes, heapBytes } = JSON.parse(stdout);
     expect(heapBytes).toBeLessThan(2 * 1024 * 1024);
     expect(residentBytes).toBeLessThan(48 * 1024 * 1024);

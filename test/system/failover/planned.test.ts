@@ -86,10 +86,10 @@ describe('closing', () => {
     const [a] = cluster.stores as [Store];
     const during = [a.incr('n'), a.get('n')];
     const closing = a.close();
-    const status = a.status();
+    const settled = Promise.allSettled([...during, a.status()]);
     const second = a.close();
     await expect(a.incr('n')).rejects.toMatchObject({ code: 'CLOSED' });
-    await Promise.allSettled([...during, status]);
+    await settled;
     await Promise.all([closing, second]);
     for (const call of [() => a.status(), () => a.transfer(), () => a.get('n'), () => a.digest()]) {
       await expect(call()).rejects.toMatchObject({ code: 'CLOSED' });
