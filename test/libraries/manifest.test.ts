@@ -106,7 +106,7 @@ async function underLoad(customers: readonly Customer[], work: () => Promise<voi
 }
 
 // Other systems have only one loopback address.
-test.runIf(process.platform === 'linux')(
+test.runIf(IS_LONG && process.platform === 'linux')(
   'the example service is deployed, scaled and redeployed by its manifest without a failed request',
   { timeout: 600_000 },
   async () => {

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { has } from '../support/capabilities.ts';
 import { freeAddress } from '../support/cluster.ts';
+import { IS_LONG } from '../support/effort.ts';
 import { blocksOf, ROOT } from '../support/markdown.ts';
 import { behindProxy } from '../support/proxy.ts';
 import { Guide, WAIT } from '../system/deploy/guide.ts';
@@ -19,7 +20,7 @@ test('the example service passes its own tests', { timeout: 120_000 }, async ({ 
   expect(stdout).toMatch(/^# pass [1-9]/m);
 });
 
-test.runIf(has('curl'))(
+test.runIf(IS_LONG && has('curl'))(
   'the commands of its README get an order back after all processes are lost',
   {
     timeout: 180_000,

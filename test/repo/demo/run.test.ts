@@ -7,7 +7,7 @@ import type { DemoResult } from '../../../examples/demo/result.ts';
 import { childrenOf, type Running, startDemo } from '../../cli/run-cli.ts';
 import { saveEmptyRdb } from '../../console/support.ts';
 import { temporaryDirectory } from '../../support/cluster.ts';
-import { repetitions, variants } from '../../support/effort.ts';
+import { IS_LONG, repetitions, variants } from '../../support/effort.ts';
 import { isAlive } from '../../support/processes.ts';
 import { until } from '../../support/until.ts';
 
@@ -72,26 +72,30 @@ describe('demo', () => {
     },
   );
 
-  it('prints its steps as plain lines, and then the result', { timeout: DEMO_WITHIN_MS }, async () => {
-    const { exitCode, stdout } = await run(['--seconds', '3'], {
-      TMPDIR: tmp,
-    });
-    expect(exitCode).toBe(0);
-    for (const text of [
-      'starting three peers',
-      `restored ${KEYS.toLocaleString('en-US')} keys`,
-      'writing from all peers',
-      'with SIGKILL',
-      'writes resumed after',
-      'caught up in another',
-      'verifying the data on every peer',
-    ]) {
-      expect(stdout).toContain(text);
-    }
-    expect(stdout).toMatch(/npm start -- --console\n$/);
-    expect(stdout).toMatch(/lost +│ +0 /);
-    expect(stdout).not.toContain('\u001b');
-  });
+  it.runIf(IS_LONG)(
+    'prints its steps as plain lines, and then the result',
+    { timeout: DEMO_WITHIN_MS },
+    async () => {
+      const { exitCode, stdout } = await run(['--seconds', '3'], {
+        TMPDIR: tmp,
+      });
+      expect(exitCode).toBe(0);
+      for (const text of [
+        'starting three peers',
+        `restored ${KEYS.toLocaleString('en-US')} keys`,
+        'writing from all peers',
+        'with SIGKILL',
+        'writes resumed after',
+        'caught up in another',
+        'verifying the data on every peer',
+      ]) {
+        expect(stdout).toContain(text);
+      }
+      expect(stdout).toMatch(/npm start -- --console\n$/);
+      expect(stdout).toMatch(/lost +│ +0 /);
+      expect(stdout).not.toContain('\u001b');
+    },
+  );
 
   it.each(variants(['SIGINT'], ['SIGTERM']))(
     'leaves nothing behind after %s',
@@ -113,12 +117,16 @@ describe('demo', () => {
     expect([exitCode, stderr]).toEqual([130, 'holdfast: INTERRUPTED: interrupted by SIGINT\n']);
   });
 
-  it('leaves no processes and files when it is killed itself', { timeout: DEMO_WITHIN_MS }, async () => {
-    const { demo, peers } = await startedDemo();
-    demo.child.kill('SIGKILL');
-    await demo.ended;
-    await expectNothingLeft(peers);
-  });
+  it.runIf(IS_LONG)(
+    'leaves no processes and files when it is killed itself',
+    { timeout: DEMO_WITHIN_MS },
+    async () => {
+      const { demo, peers } = await startedDemo();
+      demo.child.kill('SIGKILL');
+      await demo.ended;
+      await expectNothingLeft(peers);
+    },
+  );
 
   it('names a peer that ended by itself', { timeout: DEMO_WITHIN_MS }, async () => {
     const { demo, peers } = await startedDemo();
