@@ -15,8 +15,6 @@ export type QuestionEvent =
   | { readonly kind: 'end' };
 
 const [catalogue = '', id = '', size, scratch = '', otherBuild, ...only] = process.argv.slice(2);
-// Set here rather than by the harness, or the TypeScript loader would start with an empty cache.
-process.env.TMPDIR = scratch;
 const controller = new AbortController();
 const { signal } = controller;
 

@@ -137,6 +137,7 @@ export async function runQuestion(question: Question, options: RunOptions): Prom
       options.otherBuild ?? '',
       ...(options.only ?? []),
     ],
+    env: { TMPDIR: scratch },
     detached: true,
   });
   try {

@@ -3,6 +3,7 @@ import { FlowProducer, Queue, Worker } from 'bullmq';
 import { deferred } from '../../dist/base/wait.js';
 import { redisOptions } from '../../dist/entries/ioredis.js';
 import { open } from '../../dist/index.js';
+import { serve } from '../support/script.ts';
 
 const finish = deferred();
 let store;
@@ -41,12 +42,4 @@ const functions = {
   failures: async () => (await queue.getFailed()).map(({ failedReason }) => failedReason),
 };
 
-// `serve` would need the TypeScript loader, which slows the start of every thread.
-process.on('disconnect', () => process.exit());
-process.on('message', async ({ id, method, args }) => {
-  try {
-    process.send({ id, value: await functions[method](...args) });
-  } catch ({ message }) {
-    process.send({ id, error: { message } });
-  }
-});
+serve(functions);

@@ -41,9 +41,7 @@ interface Starter {
   importMs?(): Promise<number>;
 }
 
-/**
- * Both scripts run in a fresh process with no TypeScript loader, and print their fields of a {@link Start}.
- */
+/** Both scripts run in a fresh process, and print their fields of a {@link Start}. */
 const START_HOLDFAST = `
   const startMs = performance.now();
   const { open } = await import('holdfast');

@@ -1,8 +1,8 @@
 //! Jobs on background threads, without JavaScript: starting the first JavaScript worker blocks the caller for
 //! 10 ms.
 //!
-//! The caller polls for the end. Thread-safe functions of Node-API would avoid this, but crash Node.js before
-//! 24.14 when a worker ends.
+//! The caller polls for the end, and for the progress. A thread-safe function of Node-API would only report the end
+//! about 2 ms sooner.
 
 use crate::binding::files::rdb::{RdbUnsupported, intact_keyspace, unreadable};
 use crate::binding::files::rdb_tools::RdbFault;

@@ -1,6 +1,4 @@
 //! Wakes the event loop of another thread through a pair of sockets.
-//!
-//! A thread-safe function of Node-API would do the same, but crashes Node.js before 24.14 when a worker ends.
 
 use std::io::{self, Write};
 use std::os::fd::IntoRawFd;
