@@ -24,7 +24,7 @@ const flags = [
   '--manifest-path',
   'native/Cargo.toml',
 ];
-const outputs = ['--output-dir', 'build', '--no-js'];
+const outputs = ['--output-dir', 'build', '--binary-only'];
 // On Windows, the command `napi` is a batch file, which would need a shell.
 const napi = resolve(import.meta.dirname, '../node_modules/@napi-rs/cli/dist/cli.js');
 const result = spawnSync(process.execPath, [napi, ...flags, ...outputs], { stdio: 'inherit' });
