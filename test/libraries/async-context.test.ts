@@ -73,7 +73,7 @@ test('the logger and the listeners do not run in the context of the request that
   );
   tenant.run('listener', () => store.on('shutdown', note));
   tenant.run('removed', () => store.on('shutdown', note).off('shutdown', note));
-  tenant.run('request', () =>
+  void tenant.run('request', () =>
     createRedis(store, { retryStrategy: () => null })
       .shutdown()
       .catch(() => {}),

@@ -120,7 +120,7 @@ const bull: Library = {
   cases: {
     async 'delayed jobs, progress and results'(a, b, name) {
       const queue = closing(new Bull(name, { redis: a.options }));
-      closing(new Bull(name, { redis: b.options })).process(async (job) => {
+      void closing(new Bull(name, { redis: b.options })).process(async (job) => {
         await job.progress(42);
         return { frames: job.data.seconds * 25 };
       });
