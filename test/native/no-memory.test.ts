@@ -24,8 +24,9 @@ test.skipIf(process.platform !== 'linux')(
   },
 );
 
+const filler = fileURLToPath(new URL('../support/workers/full-memory.mjs', import.meta.url));
+
 async function full(kind: string, env = process.env): Promise<unknown> {
-  const filler = fileURLToPath(new URL('../support/workers/full-memory.mjs', import.meta.url));
   const { stdout } = await promisify(execFile)(process.execPath, [filler, kind], { env });
   return JSON.parse(stdout);
 }
@@ -33,6 +34,17 @@ async function full(kind: string, env = process.env): Promise<unknown> {
 describe.skipIf(process.platform !== 'linux')('when the memory is full', { timeout: 60_000 }, () => {
   test.each(variants(['list', 'set'], ['hash', 'zset', 'stream']))('a %s stays as it is', async (kind) => {
     expect(await full(kind)).toEqual({ code: 'OOM', isUnchanged: true, copy: 'OOM', read: 'v', next: 1 });
+  });
+
+  test('writes after scattered deletions do not each search the heap for a free block', async () => {
+    const env = { ...process.env, MIMALLOC_SHOW_ERRORS: '1', MIMALLOC_MAX_ERRORS: '100000' };
+    const options = { env, maxBuffer: 64 * 1024 * 1024 };
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [filler, 'scattered'], options);
+    expect(JSON.parse(stdout)).toEqual({ code: 'OOM', writes: [true] });
+    const failuresIn = (text: string) => text.match(/unable to allocate memory/g)?.length ?? 0;
+    const [whileFilling, whileWriting] = stderr.split('the writes begin').map(failuresIn);
+    expect(whileFilling).toBeGreaterThan(0);
+    expect(whileWriting).toBeLessThan(100);
   });
 
   test('long replies are refused', async () => {
@@ -46,6 +58,14 @@ describe.skipIf(process.platform !== 'linux')('when the memory is full', { timeo
     const env = { ...process.env, MALLOC_TOP_PAD_: String(128 * 1024 * 1024) };
     expect(await full('log', env)).toEqual({ code: 'FAULTED', read: 'v' });
   });
+});
+
+test.skipIf(process.platform !== 'linux')('the reserve needs no more than its size', async () => {
+  // With this arena size, the first arena has three free chunks, one for each block.
+  const env = { ...process.env, MIMALLOC_VERBOSE: '1', MIMALLOC_ARENA_RESERVE: '128MiB' };
+  const program = "new (require('holdfast').Keyspace)().close()";
+  const { stderr } = await promisify(execFile)(process.execPath, ['-e', program], { env });
+  expect(stderr.match(/reserved \d+ KiB memory/g)).toEqual(['reserved 131072 KiB memory']);
 });
 
 test('a request has a limit', () => {

@@ -34,6 +34,9 @@ const HOST_BYTES: usize = 32 << 20;
 const ATTEMPTS: usize = 200;
 const PAUSE: Duration = Duration::from_millis(1);
 
+/// By how much the used memory has to change before a command repeats a refill that has failed.
+const REFILL_STEP_BYTES: usize = 4 << 20;
+
 /// A part of the reserve.
 struct Block {
     /// Null while the memory is in use.
@@ -50,6 +53,8 @@ static BLOCKS: [Block; 3] = [const { Block::new(block::allocate, block::free) };
 static IS_COMPLETE: AtomicBool = AtomicBool::new(false);
 /// Bytes freed since the last failure, minus bytes allocated. Only counted while a block is in use.
 static FREED: AtomicIsize = AtomicIsize::new(0);
+/// The value of [`FREED`] when a refill last failed.
+static FREED_AT_REFILL: AtomicIsize = AtomicIsize::new(0);
 
 impl Block {
     const fn new(allocate: fn() -> *mut u8, free: unsafe fn(*mut u8)) -> Block {
@@ -73,6 +78,7 @@ impl Block {
         }
         let (empty, new) = (ptr::null_mut(), (self.allocate)());
         if new.is_null() {
+            FREED_AT_REFILL.store(FREED.load(Ordering::Relaxed), Ordering::Relaxed);
             return false;
         }
         let kept = self
@@ -123,13 +129,15 @@ pub fn has_system(bytes: usize) -> bool {
 /// Whether a command that may need memory can begin.
 #[inline]
 pub fn check_growth() -> bool {
-    IS_COMPLETE.load(Ordering::Relaxed) || recover()
+    IS_COMPLETE.load(Ordering::Relaxed) || can_skip_refill() || recover()
 }
 
 /// Fills the reserve again if possible. Must be called regularly, because keyspaces that follow a log never
 /// call [`check_growth`].
 pub fn restore_reserve() {
-    check_growth();
+    if !IS_COMPLETE.load(Ordering::Relaxed) {
+        recover();
+    }
 }
 
 #[cold]
@@ -150,6 +158,15 @@ fn is_relieved() -> bool {
     FREED.load(Ordering::Relaxed) >= BLOCK_BYTES as isize
 }
 
+/// Whether a command can continue without trying to refill the reserve. After scattered keys were deleted, commands have
+/// memory, but no whole block may be free for a long time. mimalloc collects the whole heap before it fails, so an
+/// attempt in each command would make all of them 25 times slower.
+#[cold]
+fn can_skip_refill() -> bool {
+    let freed = FREED.load(Ordering::Relaxed);
+    is_relieved() && freed.abs_diff(FREED_AT_REFILL.load(Ordering::Relaxed)) < REFILL_STEP_BYTES
+}
+
 #[inline]
 fn count_freed(bytes: isize) {
     if !IS_COMPLETE.load(Ordering::Relaxed) {
@@ -167,7 +184,7 @@ fn release_to_host() {
 #[inline]
 pub fn check() {
     let [.., last] = &BLOCKS;
-    if !last.is_kept() && !last.refill() && !is_relieved() {
+    if !last.is_kept() && !can_skip_refill() && !last.refill() && !is_relieved() {
         unwind_out_of_memory();
     }
 }

@@ -1,4 +1,5 @@
 /** Fills the memory that the process may have. Prints what became of each call, as JSON. The argument selects what is filled. */
+import { writeSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
 import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.ts';
@@ -49,6 +50,16 @@ async function grown(kind) {
   return { code, isUnchanged, copy, read, next: length() };
 }
 
+/** Writes succeed after scattered keys were deleted, although the reserve cannot be refilled. */
+function scattered() {
+  const long = value.repeat(4);
+  const { count, code } = fill((n) => keyspace.set(`key:${n}`, long));
+  for (let n = 0; n < count; n += 2) keyspace.del(`key:${n}`);
+  writeSync(2, 'the writes begin\n');
+  const outcomes = Array.from({ length: 5_000 }, () => outcome(() => keyspace.set('key:1', long)));
+  return { code, writes: [...new Set(outcomes)] };
+}
+
 /** Replies with the same strings again and again. */
 function replies() {
   const keys = Array.from({ length: 1000 }, (_, n) => `long${n % 20}`);
@@ -83,5 +94,5 @@ function log() {
 }
 
 const [, , kind] = process.argv;
-const result = kind === 'replies' ? replies() : kind === 'log' ? log() : await grown(kind);
+const result = await ({ scattered, replies, log }[kind] ?? grown)(kind);
 process.stdout.write(JSON.stringify(result));
