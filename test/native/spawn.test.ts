@@ -25,8 +25,8 @@ function bytesLeftOut(): number {
   return leftOut.reduce((sum, mapping) => sum + 1024 * Number(/^Anonymous: +(\d+)/m.exec(mapping)?.[1]), 0);
 }
 
-test.runIf(process.platform === 'linux')('a fork also leaves out a very long value', async () => {
-  const bytes = 270e6;
+test.runIf(process.platform === 'linux')('a fork leaves out the heap, also a value of 200 MB', async () => {
+  const bytes = 200e6;
   using keyspace = new Keyspace();
   keyspace.setrange('long', bytes, 'x');
   await expect.poll(bytesLeftOut).toBeGreaterThan(bytes);

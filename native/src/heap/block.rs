@@ -18,10 +18,6 @@ mod arena {
     use mimalloc::sys::{mi_free, mi_malloc, mi_option_disallow_os_alloc, mi_option_set_enabled};
     use std::ptr;
 
-    /// Room for mimalloc's header, without which a block would take two chunks. mimalloc rounds such a size up to
-    /// whole MiB.
-    const HEADER_BYTES: usize = 1 << 20;
-
     /// Whether the heap may take more memory from the system.
     pub fn allow_system(is_allowed: bool) {
         // SAFETY: any thread may change an option.
@@ -31,7 +27,7 @@ mod arena {
     /// Returns a block, or null if the heap has no memory for it and cannot reserve more.
     pub fn allocate() -> *mut u8 {
         // SAFETY: any thread may allocate.
-        let block = unsafe { mi_malloc(BLOCK_BYTES - HEADER_BYTES) };
+        let block = unsafe { mi_malloc(BLOCK_BYTES) };
         if !arenas::contain(block) {
             // SAFETY: the block is null or unused. The heap could not reuse its memory later.
             unsafe { mi_free(block) };

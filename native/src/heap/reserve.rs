@@ -159,12 +159,15 @@ fn is_relieved() -> bool {
 }
 
 /// Whether a command can continue without trying to refill the reserve. After scattered keys were deleted, commands have
-/// memory, but no whole block may be free for a long time. mimalloc collects the whole heap before it fails, so an
-/// attempt in each command would make all of them 25 times slower.
+/// memory, but no whole block may be free for a long time. mimalloc collects the thread's heap before it fails, so an
+/// attempt in each command would slow all of them down. Without the last block, a failed allocation would abort the
+/// process, so then no attempt is skipped.
 #[cold]
 fn can_skip_refill() -> bool {
+    let [.., last] = &BLOCKS;
     let freed = FREED.load(Ordering::Relaxed);
-    is_relieved() && freed.abs_diff(FREED_AT_REFILL.load(Ordering::Relaxed)) < REFILL_STEP_BYTES
+    let change = freed.abs_diff(FREED_AT_REFILL.load(Ordering::Relaxed));
+    last.is_kept() && is_relieved() && change < REFILL_STEP_BYTES
 }
 
 #[inline]
@@ -184,7 +187,7 @@ fn release_to_host() {
 #[inline]
 pub fn check() {
     let [.., last] = &BLOCKS;
-    if !last.is_kept() && !can_skip_refill() && !last.refill() && !is_relieved() {
+    if !last.is_kept() && !last.refill() && !is_relieved() {
         unwind_out_of_memory();
     }
 }
