@@ -45,14 +45,10 @@ const LONG_ONLY = [
   'test/release/registry/rehearsal.test.ts',
   // Compiles the crate again, as a future release to upgrade to.
   'test/release/versions/releases.test.ts',
-  // These wait for real timeouts, or redeploy a cluster. The other files in their folders test the same features.
-  'test/cluster/backup/old-copies.test.ts',
-  'test/cluster/discovery/strangers.test.ts',
-  'test/cluster/partial/memory.test.ts',
-  'test/cluster/roll-call/{lists,messages}.test.ts',
-  'test/libraries/discovery.test.ts',
+  // Waits for real timeouts. The simulator and the other files in its folder also test lists that differ.
+  'test/cluster/roll-call/lists.test.ts',
+  // test/console/browser/cluster.test.ts also runs this demo.
   'test/repo/demo/live.test.ts',
-  'test/system/deploy/kubernetes-advice.test.ts',
   // test/net/secret-keys.test.ts and test/rdb/tools/remote/ test the steps of these two guides.
   'test/system/deploy/{secret-rotation,redis-cluster}.test.ts',
 ];

@@ -5,7 +5,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { FixedList } from '../../../dist/cluster/discovery/peer-list.js';
 import { describeWait } from '../../../dist/cluster/roll-call/wait-text.js';
 import { freeAddress, temporaryDirectory } from '../../support/cluster.ts';
-import { variants } from '../../support/effort.ts';
+import { IS_LONG, variants } from '../../support/effort.ts';
 import { ROOT } from '../../support/markdown.ts';
 import { PeerProcess } from '../../support/processes.ts';
 
@@ -38,27 +38,32 @@ function firstReason(options: OpenOptions, part = ''): Promise<unknown> {
   return start({ ...options, signal: opening.signal, on }).catch((reason) => reason);
 }
 
-test('a list that keeps failing causes one warning, and is named when the majority is lost', async () => {
-  using directory = temporaryDirectory();
-  const warnings = warningsOf('HOLDFAST_LIST_FAILED');
-  const addresses = [await freeAddress(), await freeAddress()];
-  let isDown = false;
-  const peers = () => (isDown ? Promise.reject(new Error('the registry is down')) : addresses);
-  const other = new PeerProcess(directory.path);
-  try {
-    const [store] = await Promise.all([
-      start({ peers, listen: addresses[0], voters: 2, timeoutMs: 2_000 }),
-      other.ask('open', { listen: addresses[1], voters: 2, listLagMs: 0 }, { listed: addresses }),
-    ]);
-    isDown = true;
-    await expect.poll(warnings, SOON).toEqual([expect.stringContaining('the registry is down')]);
-    await other.kill();
-    await expect(store.set('k', 'v')).rejects.toThrow(/Repair the list of peers first.*the registry is down/);
-    expect(warnings()).toHaveLength(1);
-  } finally {
-    await other.kill();
-  }
-});
+test.runIf(IS_LONG)(
+  'a list that keeps failing causes one warning, and is named when the majority is lost',
+  async () => {
+    using directory = temporaryDirectory();
+    const warnings = warningsOf('HOLDFAST_LIST_FAILED');
+    const addresses = [await freeAddress(), await freeAddress()];
+    let isDown = false;
+    const peers = () => (isDown ? Promise.reject(new Error('the registry is down')) : addresses);
+    const other = new PeerProcess(directory.path);
+    try {
+      const [store] = await Promise.all([
+        start({ peers, listen: addresses[0], voters: 2, timeoutMs: 2_000 }),
+        other.ask('open', { listen: addresses[1], voters: 2, listLagMs: 0 }, { listed: addresses }),
+      ]);
+      isDown = true;
+      await expect.poll(warnings, SOON).toEqual([expect.stringContaining('the registry is down')]);
+      await other.kill();
+      await expect(store.set('k', 'v')).rejects.toThrow(
+        /Repair the list of peers first.*the registry is down/,
+      );
+      expect(warnings()).toHaveLength(1);
+    } finally {
+      await other.kill();
+    }
+  },
+);
 
 test('a long first start is explained by one warning, and by holdfast status', async () => {
   const warnings = warningsOf('HOLDFAST_WAITING');
@@ -96,38 +101,41 @@ test.each(variants(['secret'], ['dir']))(
   },
 );
 
-test('a skipped rotation step is explained once, and not blamed on the peers option', async () => {
-  const [first, second] = [await freeAddress(), await freeAddress()];
-  const listed = [first];
-  await start({ peers: () => listed, secret: 'old'.repeat(8), listen: first });
-  listed.push(second);
-  const opening = new AbortController();
-  const seen = { reason: '', refusals: '' };
-  const on: OpenOptions['on'] = {
-    waiting({ reason }) {
-      seen.reason = reason;
-    },
-    refused({ message }) {
-      seen.refusals += message;
-    },
-  };
-  const skipping = start({
-    peers: () => listed,
-    secret: ['new'.repeat(8), 'old'.repeat(8)],
-    listen: second,
-    signal: opening.signal,
-    on,
-  }).catch(() => {});
-  onTestFinished(async () => {
-    opening.abort();
-    await skipping;
-  });
-  await expect.poll(() => seen.reason.match(/restart all processes/g), SOON).toHaveLength(1);
-  await expect.poll(() => seen.refusals, SOON).toContain('cannot check that its peers option');
-  expect(seen.refusals).not.toContain('does not describe');
-});
+test.runIf(IS_LONG)(
+  'a skipped rotation step is explained once, and not blamed on the peers option',
+  async () => {
+    const [first, second] = [await freeAddress(), await freeAddress()];
+    const listed = [first];
+    await start({ peers: () => listed, secret: 'old'.repeat(8), listen: first });
+    listed.push(second);
+    const opening = new AbortController();
+    const seen = { reason: '', refusals: '' };
+    const on: OpenOptions['on'] = {
+      waiting({ reason }) {
+        seen.reason = reason;
+      },
+      refused({ message }) {
+        seen.refusals += message;
+      },
+    };
+    const skipping = start({
+      peers: () => listed,
+      secret: ['new'.repeat(8), 'old'.repeat(8)],
+      listen: second,
+      signal: opening.signal,
+      on,
+    }).catch(() => {});
+    onTestFinished(async () => {
+      opening.abort();
+      await skipping;
+    });
+    await expect.poll(() => seen.reason.match(/restart all processes/g), SOON).toHaveLength(1);
+    await expect.poll(() => seen.refusals, SOON).toContain('cannot check that its peers option');
+    expect(seen.refusals).not.toContain('does not describe');
+  },
+);
 
-test("a new process at a dead process's address causes no warning", async () => {
+test.runIf(IS_LONG)("a new process at a dead process's address causes no warning", async () => {
   using directory = temporaryDirectory();
   const peers = [await freeAddress(), await freeAddress()];
   const refusals: string[] = [];

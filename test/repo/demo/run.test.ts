@@ -117,16 +117,12 @@ describe('demo', () => {
     expect([exitCode, stderr]).toEqual([130, 'holdfast: INTERRUPTED: interrupted by SIGINT\n']);
   });
 
-  it.runIf(IS_LONG)(
-    'leaves no processes and files when it is killed itself',
-    { timeout: DEMO_WITHIN_MS },
-    async () => {
-      const { demo, peers } = await startedDemo();
-      demo.child.kill('SIGKILL');
-      await demo.ended;
-      await expectNothingLeft(peers);
-    },
-  );
+  it('leaves no processes and files when it is killed itself', { timeout: DEMO_WITHIN_MS }, async () => {
+    const { demo, peers } = await startedDemo();
+    demo.child.kill('SIGKILL');
+    await demo.ended;
+    await expectNothingLeft(peers);
+  });
 
   it('names a peer that ended by itself', { timeout: DEMO_WITHIN_MS }, async () => {
     const { demo, peers } = await startedDemo();
