@@ -6,6 +6,7 @@
 import { createRequire } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 import { HoldfastError } from '../base/errors.ts';
+import { codeOf } from '../base/kinds.ts';
 import type { NativeActivity } from './addon-activity.ts';
 import type { NativeBacklog } from './addon-backlog.ts';
 import type { NativeBrowse } from './addon-browse.ts';
@@ -574,6 +575,10 @@ function loadAddon(): Native {
         if ((error as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') failure ??= error;
       }
     }
+  }
+  if (codeOf(failure) === 'ERR_DLOPEN_DISABLED') {
+    const remedy = 'start it without --no-addons, and with --allow-addons if you use --permission';
+    throw new HoldfastError('NOT_SUPPORTED', `Node.js refuses to load the holdfast addon; ${remedy}`);
   }
   if (failure !== undefined) {
     const { message } = failure as Error;

@@ -37,6 +37,14 @@ test('the command line does too, without a stack trace', () => {
   expect(stderr).toMatch(/^holdfast does not support Node\.js [^\n]*\n$/);
 });
 
+test.each([['--no-addons'], ['--permission', `--allow-fs-read=${ROOT}`]])(
+  'with %s, the error names the flags instead of advising a build',
+  (...flags) => {
+    const { stderr } = runAs({}, ...flags, '-e', "import('holdfast')");
+    expect(stderr).toMatch(/without --no-addons, and with --allow-addons.*code: 'NOT_SUPPORTED'/s);
+  },
+);
+
 test('the first release that `engines` allows is accepted', () => {
   expect(importAs({ node: `${oldest}.0.0` })).toBe('loaded');
 });
