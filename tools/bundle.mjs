@@ -113,6 +113,12 @@ function writeTypes() {
     const types = readFileSync(join(dir, path), 'utf8');
     writeFileSync(join(dir, path), types.replace(TYPESCRIPT_IMPORT, '$1.js'));
   }
+  // Since version 6, TypeScript loads the types of Node.js only on request, and ours need `Buffer`.
+  for (const { types } of Object.values(manifest.exports)) {
+    if (types === undefined) continue;
+    const path = join(dir, relative('dist', types));
+    writeFileSync(path, `/// <reference types="node" />\n${readFileSync(path, 'utf8')}`);
+  }
 }
 
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));

@@ -106,7 +106,7 @@ test('file tracers are told of each file and package that is loaded by a compute
 });
 
 test('the type files are those that the compiler reaches, and need no package that a user lacks', () => {
-  const flags = ['--ignoreConfig', '--noEmit', '--listFiles', '--module', 'nodenext', '--types', 'node'];
+  const flags = ['--ignoreConfig', '--noEmit', '--listFiles', '--module', 'nodenext'];
   const roots = entries.filter((path) => path.endsWith('ts')).map((path) => join(MAIN, path));
   const listed = run(process.execPath, 'node_modules/typescript/bin/tsc', ...flags, ...roots).split('\n');
   const reached = listed.map((path) => relative(MAIN, path)).filter((path) => path.startsWith('dist/'));
