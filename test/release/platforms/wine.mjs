@@ -1,7 +1,7 @@
 /** Runs the real `node.exe` under Wine. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE, install, isInstalled, requireTool } from '../../../tools/cache.mjs';
 
@@ -17,10 +17,23 @@ function installWine() {
   );
 }
 
+/**
+ * Writes a copy of `node.exe` that starts under Wine 8. V8 reserves addresses with `VirtualAlloc2` if Windows has that
+ * function, and aborts because Wine's is incomplete. The copy looks up another name, so V8 takes its way for older Windows.
+ */
+function copyNode(path) {
+  const program = readFileSync(NODE);
+  const at = program.indexOf('VirtualAlloc2\0');
+  if (at < 0) throw new Error(`${NODE} no longer looks up VirtualAlloc2: try it unchanged`);
+  program.write('VirtualAllocX', at);
+  writeFileSync(path, program);
+}
+
 /** A Windows of its own, with its drive `C:` in a folder. */
 export class Wine {
   #env;
   #log;
+  #node;
   #guard;
 
   /** Installs what is missing, and creates a new Windows in the folder `dir`. Call {@link close} at the end. */
@@ -30,6 +43,8 @@ export class Wine {
     rmSync(prefix, { recursive: true, force: true });
     this.#log = join(dir, 'wine.log');
     rmSync(this.#log, { force: true });
+    this.#node = join(dir, 'node.exe');
+    copyNode(this.#node);
     // Without the overrides, Wine offers to download .NET and a browser, and adds entries to the menus of the desktop.
     const overrides = 'mscoree,mshtml,winemenubuilder.exe=';
     // The locale determines how Wine reads the names of files.
@@ -64,7 +79,7 @@ export class Wine {
   /** Returns the launcher of `node.exe` for `checkFailover`. It cannot write to a pipe of Linux, so its output goes to a file. */
   launcher(cwd) {
     const script = 'exec wine "$@" </dev/null >>"$0" 2>&1';
-    return { command: ['sh', '-c', script, this.#log, NODE], cwd, env: this.#env };
+    return { command: ['sh', '-c', script, this.#log, this.#node], cwd, env: this.#env };
   }
 
   /** Prints what `node.exe` has written since the last call. */
