@@ -170,12 +170,13 @@ describe('after close', () => {
 
   test('forgotten clients keep neither the process nor the memory', { timeout: 120_000 }, async () => {
     const program = fileURLToPath(new URL('programs/many-stores.mjs', import.meta.url));
-    // Each of V8's compiler threads keeps its own malloc arena, and together they grow by up to 90 MB.
-    const flags = ['--expose-gc', '--no-concurrent-recompilation'];
-    const { stdout } = await promisify(execFile)(process.execPath, [...flags, program, '600']);
+    // The process keeps the most memory that V8's compilers, or the garbage between two collections, have ever needed.
+    // Either would add tens of MB. A store that leaked would add 0.5 MB.
+    const flags = ['--expose-gc', '--no-opt', '--no-maglev'];
+    const { stdout } = await promisify(execFile)(process.execPath, [...flags, program, '300', '25']);
     const { residentBytes, heapBytes } = JSON.parse(stdout);
     expect(heapBytes).toBeLessThan(2 * 1024 * 1024);
-    expect(residentBytes).toBeLessThan(48 * 1024 * 1024);
+    expect(residentBytes).toBeLessThan(24 * 1024 * 1024);
   });
 });
 

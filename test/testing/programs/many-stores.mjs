@@ -3,6 +3,8 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 
 const WARM_UP_STORES = 300;
+/** An optional second argument forces a garbage collection after so many stores. That distorts the CPU time. */
+const COLLECT_EVERY = Number(process.argv[3] ?? Number.POSITIVE_INFINITY);
 
 function cpuMs() {
   const { user, system } = process.cpuUsage();
@@ -15,12 +17,13 @@ const importMs = cpuMs() - startMs;
 
 /** Returns the memory and the CPU time after `count` further stores. */
 async function useStores(count) {
-  for (let i = 0; i < count; i++) {
+  for (let i = 1; i <= count; i++) {
     const redis = await testRedis({ data: { a: 1 } });
     const socket = connect(redis.port, redis.host);
     socket.write('SUBSCRIBE news\r\n');
     await once(socket, 'data');
     await redis.close();
+    if (i % COLLECT_EVERY === 0) globalThis.gc();
   }
   globalThis.gc();
   return { ...process.memoryUsage(), cpuMs: cpuMs() };
