@@ -90,8 +90,9 @@ export default defineConfig({
     // Tests of clusters wait for about a third of their time, so two workers would leave two processors partly idle.
     maxWorkers: 3,
     exclude: [...defaultExclude, '**/target/**', ...(IS_LONG ? [] : LONG_ONLY)],
-    testTimeout: 15_000,
-    hookTimeout: 30_000,
+    // These limits only catch a hang. A cluster test of four seconds takes five times as long on a busy machine.
+    testTimeout: 60_000,
+    hookTimeout: 60_000,
     expect: { poll: { timeout: 10_000 } },
     server: { deps: { external: [/\/dist\//] } },
     // vitest starts projects in alphabetical order, so the longest files, which are in `libraries`, never run last.
@@ -101,7 +102,6 @@ export default defineConfig({
         name: 'libraries',
         include: LIBRARIES,
         globalSetup: 'test/libraries/global-setup.ts',
-        testTimeout: 30_000,
         expect: { poll: { timeout: 20_000, interval: 10 } },
       }),
       project({ name: 'slow', include: ['test/**/*.test.ts'], exclude: [...FAST, ...LIBRARIES, ...ALONE] }),
