@@ -36,10 +36,13 @@ describe.skipIf(process.platform !== 'linux')('when the memory is full', { timeo
     expect(await full(kind)).toEqual({ code: 'OOM', isUnchanged: true, copy: 'OOM', read: 'v', next: 1 });
   });
 
-  test('writes after scattered deletions do not each search the heap for a free block', async () => {
+  test.each([
+    ['writes', 'scattered'],
+    ['the values of a write without any reserve', 'exhausted'],
+  ])('after scattered deletions, %s do not each search the heap for a free block', async (_, kind) => {
     const env = { ...process.env, MIMALLOC_SHOW_ERRORS: '1', MIMALLOC_MAX_ERRORS: '100000' };
     const options = { env, maxBuffer: 64 * 1024 * 1024 };
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, [filler, 'scattered'], options);
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [filler, kind], options);
     expect(JSON.parse(stdout)).toEqual({ code: 'OOM', writes: [true] });
     const failuresIn = (text: string) => text.match(/unable to allocate memory/g)?.length ?? 0;
     const [whileFilling, whileWriting] = stderr.split('the writes begin').map(failuresIn);
@@ -61,7 +64,8 @@ describe.skipIf(process.platform !== 'linux')('when the memory is full', { timeo
 });
 
 test.skipIf(process.platform !== 'linux')('the reserve needs no more than its size', async () => {
-  // With this arena size, the first arena has three free chunks, one for each block.
+  // With this arena size, the first arena has three free chunks, one for each block. A block is an ordinary allocation of the
+  // largest size that the reserve must serve, so this also fails if a build option adds a header to such allocations.
   const env = { ...process.env, MIMALLOC_VERBOSE: '1', MIMALLOC_ARENA_RESERVE: '128MiB' };
   const program = "new (require('holdfast').Keyspace)().close()";
   const { stderr } = await promisify(execFile)(process.execPath, ['-e', program], { env });

@@ -126,10 +126,12 @@ pub fn has_system(bytes: usize) -> bool {
     true
 }
 
-/// Whether a command that may need memory can begin.
+/// Whether a command that may need memory can begin. Without the last block, a failed allocation would abort the process,
+/// so then each command tries to refill it.
 #[inline]
 pub fn check_growth() -> bool {
-    IS_COMPLETE.load(Ordering::Relaxed) || can_skip_refill() || recover()
+    let [.., last] = &BLOCKS;
+    IS_COMPLETE.load(Ordering::Relaxed) || (last.is_kept() && can_skip_refill()) || recover()
 }
 
 /// Fills the reserve again if possible. Must be called regularly, because keyspaces that follow a log never
@@ -160,14 +162,12 @@ fn is_relieved() -> bool {
 
 /// Whether a command can continue without trying to refill the reserve. After scattered keys were deleted, commands have
 /// memory, but no whole block may be free for a long time. mimalloc collects the thread's heap before it fails, so an
-/// attempt in each command would slow all of them down. Without the last block, a failed allocation would abort the
-/// process, so then no attempt is skipped.
+/// attempt for each command or element would slow all of them down.
 #[cold]
 fn can_skip_refill() -> bool {
-    let [.., last] = &BLOCKS;
     let freed = FREED.load(Ordering::Relaxed);
     let change = freed.abs_diff(FREED_AT_REFILL.load(Ordering::Relaxed));
-    last.is_kept() && is_relieved() && change < REFILL_STEP_BYTES
+    is_relieved() && change < REFILL_STEP_BYTES
 }
 
 #[inline]
@@ -187,7 +187,7 @@ fn release_to_host() {
 #[inline]
 pub fn check() {
     let [.., last] = &BLOCKS;
-    if !last.is_kept() && !last.refill() && !is_relieved() {
+    if !last.is_kept() && !can_skip_refill() && !last.refill() && !is_relieved() {
         unwind_out_of_memory();
     }
 }

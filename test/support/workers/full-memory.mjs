@@ -60,6 +60,24 @@ function scattered() {
   return { code, writes: [...new Set(outcomes)] };
 }
 
+/** The same for one write of many values, when no block of the reserve is left. */
+function exhausted() {
+  const long = value.repeat(4);
+  for (let n = 0; n < 2_000; n++) keyspace.hset('c', `${n}`, long);
+  const { count, code } = fill((n) => keyspace.set(`key:${n}`, long));
+  const deleteEighth = (first) => {
+    for (let n = first; n < count; n += 8) keyspace.del(`key:${n}`);
+  };
+  // Values of another size cannot use the gaps, so each round takes one of the two remaining blocks.
+  for (const round of [0, 1]) {
+    deleteEighth(round);
+    fill((n) => keyspace.set(`other:${round}:${n}`, value));
+  }
+  deleteEighth(2);
+  writeSync(2, 'the writes begin\n');
+  return { code, writes: [outcome(() => keyspace.copy('c', 'copy'))] };
+}
+
 /** Replies with the same strings again and again. */
 function replies() {
   const keys = Array.from({ length: 1000 }, (_, n) => `long${n % 20}`);
@@ -94,5 +112,5 @@ function log() {
 }
 
 const [, , kind] = process.argv;
-const result = await ({ scattered, replies, log }[kind] ?? grown)(kind);
+const result = await ({ scattered, exhausted, replies, log }[kind] ?? grown)(kind);
 process.stdout.write(JSON.stringify(result));
