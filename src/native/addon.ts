@@ -578,7 +578,8 @@ function loadAddon(): Native {
   }
   if (codeOf(failure) === 'ERR_DLOPEN_DISABLED') {
     const remedy = 'start it without --no-addons, and with --allow-addons if you use --permission';
-    throw new HoldfastError('NOT_SUPPORTED', `Node.js refuses to load the holdfast addon; ${remedy}`);
+    const message = `Node.js refuses to load the holdfast addon; ${remedy}`;
+    throw new HoldfastError('NOT_SUPPORTED', message, { cause: failure });
   }
   if (failure !== undefined) {
     const { message } = failure as Error;
