@@ -47,8 +47,6 @@ const LONG_ONLY = [
   'test/release/versions/releases.test.ts',
   // Waits for real timeouts. The simulator and the other files in its folder also test lists that differ.
   'test/cluster/roll-call/lists.test.ts',
-  // test/console/browser/cluster.test.ts also runs this demo.
-  'test/repo/demo/live.test.ts',
   // test/net/secret-keys.test.ts and test/rdb/tools/remote/ test the steps of these two guides.
   'test/system/deploy/{secret-rotation,redis-cluster}.test.ts',
 ];

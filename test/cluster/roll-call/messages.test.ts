@@ -38,32 +38,27 @@ function firstReason(options: OpenOptions, part = ''): Promise<unknown> {
   return start({ ...options, signal: opening.signal, on }).catch((reason) => reason);
 }
 
-test.runIf(IS_LONG)(
-  'a list that keeps failing causes one warning, and is named when the majority is lost',
-  async () => {
-    using directory = temporaryDirectory();
-    const warnings = warningsOf('HOLDFAST_LIST_FAILED');
-    const addresses = [await freeAddress(), await freeAddress()];
-    let isDown = false;
-    const peers = () => (isDown ? Promise.reject(new Error('the registry is down')) : addresses);
-    const other = new PeerProcess(directory.path);
-    try {
-      const [store] = await Promise.all([
-        start({ peers, listen: addresses[0], voters: 2, timeoutMs: 2_000 }),
-        other.ask('open', { listen: addresses[1], voters: 2, listLagMs: 0 }, { listed: addresses }),
-      ]);
-      isDown = true;
-      await expect.poll(warnings, SOON).toEqual([expect.stringContaining('the registry is down')]);
-      await other.kill();
-      await expect(store.set('k', 'v')).rejects.toThrow(
-        /Repair the list of peers first.*the registry is down/,
-      );
-      expect(warnings()).toHaveLength(1);
-    } finally {
-      await other.kill();
-    }
-  },
-);
+test('a list that keeps failing causes one warning, and is named when the majority is lost', async () => {
+  using directory = temporaryDirectory();
+  const warnings = warningsOf('HOLDFAST_LIST_FAILED');
+  const addresses = [await freeAddress(), await freeAddress()];
+  let isDown = false;
+  const peers = () => (isDown ? Promise.reject(new Error('the registry is down')) : addresses);
+  const other = new PeerProcess(directory.path);
+  try {
+    const [store] = await Promise.all([
+      start({ peers, listen: addresses[0], voters: 2, timeoutMs: 2_000 }),
+      other.ask('open', { listen: addresses[1], voters: 2, listLagMs: 0 }, { listed: addresses }),
+    ]);
+    isDown = true;
+    await expect.poll(warnings, SOON).toEqual([expect.stringContaining('the registry is down')]);
+    await other.kill();
+    await expect(store.set('k', 'v')).rejects.toThrow(/Repair the list of peers first.*the registry is down/);
+    expect(warnings()).toHaveLength(1);
+  } finally {
+    await other.kill();
+  }
+});
 
 test('a long first start is explained by one warning, and by holdfast status', async () => {
   const warnings = warningsOf('HOLDFAST_WAITING');
