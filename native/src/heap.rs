@@ -42,7 +42,7 @@ pub fn return_free_memory() {
 
 /// Excludes the memory of the heap from `fork`. Otherwise the system copies the page tables of all data, and
 /// `child_process.spawn` blocks the event loop meanwhile. The new process only calls `exec`, which needs none
-/// of the data.
+/// of the data. Values above 224 MiB are outside the arenas, and so are not excluded.
 pub fn exclude_from_fork() {
     #[cfg(not(any(fuzzing, holdfast_system_heap)))]
     if crate::platform::FORK_COPIES_PAGE_TABLES {

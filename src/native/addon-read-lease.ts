@@ -10,7 +10,7 @@ export interface ReadCounts {
   readonly readLease: number;
   /** This process was a standby, and read through a commit page. Missing for a process whose release has none. */
   readonly commitPage?: number;
-  /** The read had waited for a round trip to the leader, or from the leader to a majority. */
+  /** The read had waited for a write in flight, or for a round trip to the leader or from the leader to a majority. */
   readonly barrier: number;
 }
 

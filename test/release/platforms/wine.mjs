@@ -1,4 +1,4 @@
-/** Runs the real `node.exe` under Wine. */
+/** Runs Node.js for Windows under Wine. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ function installWine() {
 
 /**
  * Writes a copy of `node.exe` that starts under Wine 8. V8 reserves addresses with `VirtualAlloc2` if Windows has that
- * function, and aborts because Wine's is incomplete. The copy looks up another name, so V8 takes its way for older Windows.
+ * function, and aborts because Wine's is incomplete. The copy looks up another name, so V8 falls back to `VirtualAlloc`.
  */
 function copyNode(path) {
   const program = readFileSync(NODE);
