@@ -28,6 +28,6 @@ test.each([
   ['an idle parser', '(piece) => { const p = new RequestParser(); p.push(piece); p.next(); return p; }'],
   ['an idle splitter', '(piece) => { const s = new ReplySplitter(); s.split(piece); return s; }'],
   ['a blocked call', '(key) => [store.blpop(new Uint8Array(key))]'],
-])('%s keeps little memory', { timeout: 30_000 }, (_, keep) => {
+])('%s keeps little memory', (_, keep) => {
   expect(keptBytes(keep)).toBeLessThan(8 * 1024);
 });

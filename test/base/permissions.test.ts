@@ -4,11 +4,9 @@ import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Keyspace } from 'holdfast';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { has } from '../support/capabilities.ts';
 import { temporaryDirectory } from '../support/cluster.ts';
-
-vi.setConfig({ testTimeout: 30_000 });
 
 const ROOT = join(import.meta.dirname, '../..');
 const { path: dir, remove } = temporaryDirectory();

@@ -14,7 +14,7 @@ const unshare = ['unshare', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const refused = (dir: string, holder: string) =>
   expect.objectContaining({ code: 'IO', message: `${dir} is in use by ${holder}; close that store first` });
 
-describe('the directory lock', { timeout: 20_000 }, () => {
+describe('the directory lock', () => {
   it('excludes other stores in the same process until it is released', () => {
     const dir = join(emptyDirectory(), 'new', 'data');
     const lock = DirectoryLock.acquire(dir);

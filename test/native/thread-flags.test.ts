@@ -1,9 +1,7 @@
 /** Our threads connect with the application's flags, variables, and defaults for DNS and sockets. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { expect, test, vi } from 'vitest';
-
-vi.setConfig({ testTimeout: 30_000 });
+import { expect, test } from 'vitest';
 
 const THREADS = JSON.stringify(new URL('../../dist/native/threads.js', import.meta.url));
 const SETTINGS = `JSON.stringify({

@@ -29,7 +29,7 @@ async function withChild(options: Partial<LinkOptions> = {}): Promise<{ a: Peer;
   return { a, child };
 }
 
-describe('a link to another process', { timeout: 30_000 }, () => {
+describe('a link to another process', () => {
   it('goes down at once when the process is killed', async () => {
     const { a, child } = await withChild();
     child.kill('SIGKILL');

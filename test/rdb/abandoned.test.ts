@@ -3,11 +3,9 @@ import { execFile, execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
 import { Keyspace } from 'holdfast';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { has } from '../support/capabilities.ts';
 import { Temporary } from './temporary.ts';
-
-vi.setConfig({ testTimeout: 30_000 });
 
 const temporary = new Temporary();
 afterAll(() => temporary[Symbol.dispose]());

@@ -226,7 +226,7 @@ describe('a save that fails', () => {
     expect(native.snapshotBusy([keyspace.id])).toBe(false);
   });
 
-  test.skipIf(!has('mounts'))('because the disk is full leaves it as it was', { timeout: 30_000 }, () => {
+  test.skipIf(!has('mounts'))('because the disk is full leaves it as it was', () => {
     using temporary = new Temporary();
     mkdirSync(temporary.path('small'));
     writeFileSync(

@@ -57,7 +57,7 @@ it('a bug in a job fails it with INTERNAL, and not with IO', async () => {
   await expect(result).rejects.toMatchObject({ code: 'INTERNAL', cause: expect.anything() });
 });
 
-it('what the host loads before its program is not loaded by the threads', { timeout: 30_000 }, async () => {
+it('what the host loads before its program is not loaded by the threads', async () => {
   using directory = new Temporary();
   const path = directory.path('dump.rdb');
   const says = asModule(`
@@ -66,7 +66,7 @@ it('what the host loads before its program is not loaded by the threads', { time
   expect(await run(says, path)).toEqual({ stdout: 'main\n1 1 keys\n2 1 keys\n', stderr: '' });
 });
 
-it('what a listener throws ends the job, and not the process', { timeout: 30_000 }, async () => {
+it('what a listener throws ends the job, and not the process', async () => {
   using directory = new Temporary();
   using keyspace = new Keyspace();
   keyspace.set('a', 'b');
@@ -82,7 +82,7 @@ it('what a listener throws ends the job, and not the process', { timeout: 30_000
   expect(keyspace.get('a')).toBe('b');
 });
 
-it('the pool closes after a job was aborted while its thread started', { timeout: 30_000 }, async () => {
+it('the pool closes after a job was aborted while its thread started', async () => {
   const source = `
     import { once } from 'node:events';
     import { setImmediate } from 'node:timers/promises';

@@ -225,7 +225,7 @@ test('a client of a follower sees a longer wait, and no error, when the leader c
   expect(begun + (await client.bytes(expected.length - 4000))).toBe(expected);
 });
 
-test('without a majority clients are told so, in words they know', { timeout: 30_000 }, async () => {
+test('without a majority clients are told so, in words they know', async () => {
   await using cluster = await TestCluster.open({ resp, durable: true, timeoutMs: 1000 });
   const leader = await cluster.leader();
   using client = await RawClient.connect(leader.respAddress);

@@ -1,15 +1,13 @@
 /** Requests that must not have their obvious effect, and what tools see of the clients of the port. */
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
 import { readTree } from '../repo/tidy/tree.ts';
 import { has } from '../support/capabilities.ts';
 import { clientOf, portOf, storeWith } from './acl/support.ts';
 import { ask, infoOf } from './ask.ts';
 import { RawClient, repliesOf } from './raw-client.ts';
-
-vi.setConfig({ testTimeout: 30_000 });
 
 const PATIENT = { timeout: 20_000 };
 

@@ -50,7 +50,7 @@ describe('the end', () => {
     directory.remove();
   });
 
-  test('of a process: a wait keeps it alive, and nothing else does', { timeout: 30_000 }, async () => {
+  test('of a process: a wait keeps it alive, and nothing else does', async () => {
     const program = (body: string): string => `
       import { Keyspace, open } from '${new URL('../../../dist/index.js', import.meta.url).href}';
       const keyspace = new Keyspace();

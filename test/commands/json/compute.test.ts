@@ -75,7 +75,7 @@ const DEPLOYMENTS = [
 ];
 
 for (const { name, start, isMissing } of DEPLOYMENTS) {
-  describe.skipIf(isMissing)(name, { timeout: 30_000 }, () => {
+  describe.skipIf(isMissing)(name, () => {
     let deployment: Deployment;
     let a: Store;
     let b: Store;

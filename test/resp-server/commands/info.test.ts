@@ -1,12 +1,10 @@
 /** `INFO` has all fields of redis-server, and their values follow the store. */
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { redisVersion, startRedis } from '../../support/redis.ts';
 import { ask, infoOf } from '../ask.ts';
 import { repliesOf } from '../raw-client.ts';
-
-vi.setConfig({ testTimeout: 30_000 });
 
 const LIBRARY = "#!lua name=a\nredis.register_function('f', function() end)";
 
