@@ -1,4 +1,7 @@
-/** After any single corruption, a data directory is either refused or opens with all its data (TC13). */
+/**
+ * After any single corruption, a data directory is either refused or opens with all its data (TC13). Crash tests cannot
+ * show this: a recovery that takes a damaged log tail for a torn write passes them, and drops acknowledged writes.
+ */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Keyspace } from 'holdfast';

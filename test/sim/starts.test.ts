@@ -1,4 +1,7 @@
-/** Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, and S7 to S9). */
+/**
+ * Starts that take much longer than `openTimeoutMs`, and what they load (rules S4, and S7 to S9). Loads and replays
+ * grow with the data, so any fixed deadline would keep a large enough store from opening.
+ */
 import { readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { OpenAttempt } from '../../src/cluster/app/open-attempt.ts';

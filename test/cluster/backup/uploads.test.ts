@@ -312,6 +312,7 @@ describe('a cluster that already has data', () => {
       .poll(() => archive.events.backupFailed[0]?.message, PATIENT)
       .toContain('could not be restored');
     await archived(store);
+    // Uploads can succeed while an older object is unusable, so only a restore proves the repair.
     expect(await restoredDigest(archive)).toBe(await store.digest());
     expect((await backupOf(store))?.error).toBeUndefined();
   });

@@ -1,4 +1,7 @@
-/** Someone deletes files that look stale while the store is running (rule I8). */
+/**
+ * Someone deletes files that look stale while the store is running (rule I8). If only the lock file were locked, the
+ * next process would lock a new file of the same name, and become a second writer.
+ */
 
 import fs, { appendFileSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';

@@ -1,4 +1,7 @@
-/** Scripts may call the same commands, under the same limits, with and without a log. */
+/**
+ * Scripts may call the same commands, under the same limits, with and without a log. Otherwise a script would pass an
+ * application's tests on an in-memory store, and fail in production.
+ */
 import { createHash } from 'node:crypto';
 import { FlowProducer } from 'bullmq';
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
