@@ -1,6 +1,6 @@
 # Builds the addon for all platforms, creates the tarballs, and tries them on each platform. A tag such as v0.1.0 also
 # publishes them, but only if `.ci/run`, the upgrade test and all platforms have passed.
-# npm trusts this file by its name. See "Publish a release" in CONTRIBUTING.md.
+# npm trusts this file by its name. See release/README.md, and "Publish a release" in CONTRIBUTING.md.
 name: release
 on:
   push:

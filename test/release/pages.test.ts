@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.ts';
 import { blocksOf, ROOT, readPages } from '../support/markdown.ts';
 
-const USER_PAGE = /README|^docs\/(start|deploy|guides|operations|reference)\//;
+const USER_PAGE = /^(docs\/)?README|^docs\/(start|deploy|guides|operations|reference)\//;
 /** The only section that may ask for a compiler. */
 const FROM_SOURCE = /^## Build from source\n.*?(?=^## )/ms;
 const NEEDS_A_BUILD =

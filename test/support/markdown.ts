@@ -15,12 +15,12 @@ export interface Page {
   readonly text: string;
 }
 
-/** Returns the README, the contributor guide and all pages of `docs`. */
+/** Returns the README, the guides for contributors and the owner, and all pages of `docs`. */
 export function readPages(): Page[] {
   const docs = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' }).filter((name) =>
     name.endsWith('.md'),
   );
-  const paths = ['README.md', 'CONTRIBUTING.md', ...docs.map((name) => `docs/${name}`)];
+  const paths = ['README.md', 'CONTRIBUTING.md', 'release/README.md', ...docs.map((name) => `docs/${name}`)];
   return paths.map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }));
 }
 
