@@ -9,8 +9,10 @@ import {
   recoverCluster,
   refuseMajority,
 } from '../cluster/offline/recover.ts';
+import { DirectoryLock } from '../disk/directory-lock.ts';
 import { unlessCorrupt } from '../disk/durable-file.ts';
-import { checkFileNames, readIdentity, readName, storeFiles } from '../disk/identity.ts';
+import { checkFileNames, readIdentity, readName, shardFolders, storeFiles } from '../disk/identity.ts';
+import { hasEarlierSegments, migrateSegments } from '../disk/migration.ts';
 import type { CollectionLimits } from '../native/collection-limits.ts';
 import { open } from '../store/open/open.ts';
 import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.ts';
@@ -39,7 +41,7 @@ export interface RecoverCommandOptions extends CredentialFlags, SurvivorArchiveF
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<void> {
   const { timeoutMs, rdb, before, list } = options;
   checkFileNames(dir);
-  if (list !== undefined) return printLine(entryTable(lastEntries(dir, list)));
+  if (list !== undefined) return listLog(dir, list);
   const name = options.name ?? unlessCorrupt(() => readName(dir)) ?? readRescue(dir)?.name ?? readName(dir);
   if (name === undefined) throw noStore(dir);
   const peer = { dir, name, timeoutMs, before, ...(await readCredentials(options)) };
@@ -55,6 +57,20 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
     printLine(
       'Then start the other members with empty directories. They will copy the data and vote again. Keep any old directories, which may have later writes.',
     );
+}
+
+/** Takes the lock only if the log must be migrated first, so that it also works beside a running store. */
+function listLog(dir: string, count: number): void {
+  const folders = readIdentity(dir) === undefined ? [] : shardFolders(dir);
+  if (folders.some(hasEarlierSegments)) {
+    const lock = DirectoryLock.acquire(dir);
+    try {
+      for (const folder of folders) migrateSegments(folder);
+    } finally {
+      lock.release();
+    }
+  }
+  printLine(entryTable(lastEntries(dir, count)));
 }
 
 function noStore(dir: string): HoldfastError {

@@ -42,6 +42,13 @@ import {
 import { refuseNewer, type VersionRange } from './entry-version.ts';
 import { LogFile, readWatermark } from './log-file.ts';
 import { lostName, moveLostFiles } from './lost-files.ts';
+import {
+  migrateIdentity,
+  migrateSegments,
+  migrateShard,
+  namesAfterMigration,
+  refuseUnreadableStore,
+} from './migration.ts';
 import { IDENTITY_FILE, refuseUnknownNames } from './needed-files.ts';
 
 /** The directory inside a data directory in which a new store is created from an RDB file. */
@@ -157,10 +164,15 @@ export function storeFiles(dir: string): string[] {
     : [];
 }
 
-/** See {@link refuseUnknownNames}. A directory that cannot be listed fails in a later step. */
+/** Returns the paths of the shards' folders. A directory that cannot be listed fails in a later step. */
+export function shardFolders(dir: string): string[] {
+  const names = attempt(() => storeFiles(dir)) ?? [];
+  return names.filter((name) => shardName.test(name)).map((name) => join(dir, name));
+}
+
+/** See {@link refuseUnknownNames}. */
 export function checkFileNames(dir: string): void {
-  for (const name of attempt(() => storeFiles(dir)) ?? [])
-    if (shardName.test(name)) refuseUnknownNames(join(dir, name));
+  for (const folder of shardFolders(dir)) refuseUnknownNames(folder, namesAfterMigration(folder));
 }
 
 /** Whether a data directory has the file with the identity. */
@@ -208,7 +220,8 @@ export class Identity {
   }
 
   /**
-   * Reads the identity in `dir`, or creates one. The caller must have locked the directory.
+   * Reads the identity in `dir`, or creates one, and migrates the files of an earlier release. The caller must have locked
+   * the directory.
    *
    * @throws HoldfastError `IO` if the directory cannot be used. `FOREIGN` if it belongs to another peer or
    * cluster. `VERSION` if the cluster uses a later version.
@@ -224,6 +237,7 @@ export class Identity {
     else {
       refuseNewer(found.version ?? 0, versions, dir);
       refuseForeign(dir, found, options);
+      migrateFiles(dir, found);
       // A single voter has no peer from which it could repair itself, so it continues with the data that it
       // has.
       if (!options.isLossy) checkLogs(dir, found, isOnlyVoter(found));
@@ -453,6 +467,17 @@ export class Identity {
 const shardsOf = ({ shards }: BootstrapRecord): number[] =>
   Array.from({ length: shards }, (_, shard) => shard);
 
+/** V8: runs at every start and promotion, because a worker of an earlier release may have been active meanwhile. */
+function migrateFiles(dir: string, { bootstrap }: IdentityRecord): void {
+  if (bootstrap === null) {
+    // An interrupted first start leaves unused logs, and no snapshot.
+    for (const folder of shardFolders(dir)) migrateSegments(folder);
+    return;
+  }
+  for (const shard of shardsOf(bootstrap))
+    migrateShard({ dir: shardDirectory(dir, shard), shard, clusterId: bootstrap.logId });
+}
+
 function newRecord(own: Pick<IdentityRecord, 'name' | 'incarnation' | 'bootId'>): IdentityRecord {
   const { name, incarnation, bootId } = own;
   return { name, incarnation, bootstrap: null, members: [], ends: [], bootId };
@@ -475,8 +500,9 @@ function readRecord(path: string): IdentityRecord | undefined {
   try {
     text = retryWhileBusySync(() => readFileSync(path, 'utf8'));
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return undefined;
-    throw fileError('read', path, error);
+    if (codeOf(error) !== 'ENOENT') throw fileError('read', path, error);
+    refuseUnreadableStore(dirname(path));
+    return undefined;
   }
   const file: { format?: unknown; checksum?: unknown; identity?: unknown } | null | undefined =
     parseJson(text);
@@ -487,7 +513,7 @@ function readRecord(path: string): IdentityRecord | undefined {
     throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, its checksum is wrong`);
   }
   if (file.format !== FORMAT) throw newerFormat(path, Number(file.format));
-  return file.identity as IdentityRecord;
+  return migrateIdentity(file.identity as object) as IdentityRecord;
 }
 
 /** Returns the bootstrap record in a data directory, or undefined if it has none. Changes no file. */

@@ -1,7 +1,5 @@
 /** The files without which a store cannot start, and their names. */
-import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt } from '../base/bugs.ts';
 import { HoldfastError } from '../base/errors.ts';
 
 /** The file contains JSON. With that ending, tools such as nodemon would restart the application at each write. */
@@ -40,12 +38,11 @@ function isMisnamed(file: NeededFile, name: string): boolean {
 }
 
 /**
- * Throws `VERSION` if the log or the snapshot in the folder of a shard has a name that this release does not know. The file
- * would otherwise look missing, and a repair or a recovery would continue without it. An unreadable folder fails in a later step.
+ * Throws `VERSION` if the log or the snapshot among the `names` in the folder of a shard has a name that this release does not
+ * know. The file would otherwise look missing, and a repair or a recovery would continue without it.
  */
-export function refuseUnknownNames(folder: string): void {
+export function refuseUnknownNames(folder: string, names: readonly string[]): void {
   const { segment, snapshot } = NEEDED_FILES;
-  const names = attempt(() => readdirSync(folder)) ?? [];
   // A shard needs only one snapshot, so a further one with another suffix is somebody's backup.
   const hasSnapshot = names.some((name) => namePattern(snapshot).test(name));
   for (const file of hasSnapshot ? [segment] : [segment, snapshot]) {
@@ -56,4 +53,11 @@ export function refuseUnknownNames(folder: string): void {
       'Use the release of holdfast that wrote it. If it was renamed, restore its name; if it is a copy, move it out of that folder';
     throw new HoldfastError('VERSION', `${text}. ${advice}`);
   }
+}
+
+/** Whether `name` looks like a copy of a segment or a snapshot that somebody has made, such as `N.wal.bak`. */
+export function isCopy(name: string): boolean {
+  const isCopyOf = (file: NeededFile) =>
+    namePattern({ ...file, suffix: '' }, '\\W.*').test(name) && !namePattern(file).test(name);
+  return !name.endsWith('.tmp') && [NEEDED_FILES.segment, NEEDED_FILES.snapshot].some(isCopyOf);
 }

@@ -37,17 +37,23 @@ export function removedPath(path: string): string {
 export function listSnapshots(dir: string): SnapshotFile[] {
   try {
     return readdirSync(dir)
-      .flatMap((name) => describe(dir, name))
+      .flatMap((name) => describeSnapshot(dir, name) ?? [])
       .sort((a, b) => b.entryId.index - a.entryId.index || b.entryId.term - a.entryId.term);
   } catch (error) {
     throw fileError('list', dir, error);
   }
 }
 
-function describe(dir: string, name: string): SnapshotFile[] {
+/** Returns undefined if `name` is not that of a published snapshot. */
+export function describeSnapshot(dir: string, name: string): SnapshotFile | undefined {
   const [, term, index] = published.exec(name) ?? [];
-  if (term === undefined || index === undefined) return [];
-  return [{ path: join(dir, name), entryId: { index: Number(index), term: Number(term) } }];
+  if (term === undefined || index === undefined) return undefined;
+  return { path: join(dir, name), entryId: { index: Number(index), term: Number(term) } };
+}
+
+/** Whether `name` is that of an unfinished snapshot. */
+export function isSnapshotDraft(name: string): boolean {
+  return leftOver.test(name);
 }
 
 const isStamped = ({ mtimeMs }: Stats): boolean => mtimeMs % 1_000 === 0;
@@ -99,7 +105,7 @@ export class SnapshotFiles {
   static open(dir: string): SnapshotFiles {
     makeDirectory(dir);
     try {
-      for (const name of readdirSync(dir)) if (leftOver.test(name)) removeLeftover(join(dir, name));
+      for (const name of readdirSync(dir)) if (isSnapshotDraft(name)) removeLeftover(join(dir, name));
       return new SnapshotFiles(dir);
     } catch (error) {
       throw fileError('open', dir, error);

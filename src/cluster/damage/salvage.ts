@@ -1,5 +1,7 @@
 /** For `holdfast recover`: keeps as much of a shard as its snapshots, its log and the rescue file allow (section 2.17). */
+import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { attempt } from '../../base/bugs.ts';
 import { HoldfastError } from '../../base/errors.ts';
 import { codeOf } from '../../base/kinds.ts';
 import { beyondRepair, isPresent, unlessCorrupt } from '../../disk/durable-file.ts';
@@ -12,6 +14,7 @@ import {
 } from '../../disk/identity.ts';
 import { LogFile, readWatermark } from '../../disk/log-file.ts';
 import { endOf, includes, type LogHistory, withLogTerms } from '../../disk/log-history.ts';
+import { isCopy } from '../../disk/needed-files.ts';
 import { SnapshotFiles, snapshotPath } from '../../disk/snapshot-files.ts';
 import type { LogPosition } from '../../native/addon-disk.ts';
 import { readBootId } from '../../platform/system.ts';
@@ -70,6 +73,7 @@ export async function readLog({
   const isExtracted = saved !== undefined && (await extract(dir, location.dir, saved));
   let rescue: ReadLog['rescue'] = hasRescue(dir) ? 'unusable' : undefined;
   if (isWhole && !isExtracted) return { ...log, rescue };
+  if (!isExtracted) refuseBesideCopies(location.dir);
   const refuse = (reason: string) => beyondRepair(`${location.dir} is damaged or incomplete, and ${reason}`);
   if (bootstrap.copies !== undefined)
     throw refuse('with the copies option, its missing entries may have moved the shard to another member');
@@ -81,6 +85,16 @@ export async function readLog({
     else rescue = isEndKnown && salvaged.missingBytes === 0 ? 'complete' : 'partial';
   }
   return { ...salvaged, rescue, salvage: { ...salvaged, keptIn: shardDirectory(lost, shard) } };
+}
+
+/** A salvage drops writes, so the operator must first decide about files that may have them. */
+function refuseBesideCopies(shardDir: string): void {
+  const copies = attempt(() => readdirSync(shardDir))?.filter(isCopy) ?? [];
+  if (copies.length === 0) return;
+  const text = `${shardDir} is damaged or incomplete, but these files in it may have the missing writes: ${copies.join(', ')}`;
+  const remedy =
+    'If one is an intact copy of a damaged or missing file, give it that name, and start the store. Otherwise move them out of the folder, and run the command again';
+  throw new HoldfastError('NOT_ALLOWED', `${text}. ${remedy}`);
 }
 
 /** Returns the history of a log up to `lastIndex`. Without its snapshot, only the terms from `base` on are known. */

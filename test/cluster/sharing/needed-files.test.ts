@@ -105,8 +105,8 @@ test('a log or a snapshot with an unknown name is refused, but unrelated files a
   await workers.end(await startFilled(workers), 'kill');
   const peers = await freePeers(['a', 'b', 'c']);
   const renamings = [
-    [NEEDED_FILES.segment, '.log'],
-    [NEEDED_FILES.snapshot, '.rdb'],
+    [NEEDED_FILES.segment, '.old'],
+    [NEEDED_FILES.snapshot, '.old'],
   ] as const;
   for (const [file, suffix] of renamings) {
     const [path = ''] = pathsOf(file, dir);

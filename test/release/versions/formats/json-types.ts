@@ -122,10 +122,11 @@ function objectSamples(fields: Variant['fields']): unknown[] {
 export function breakingChanges(earlier: readonly string[], later: readonly string[]): string[] {
   const pathOf = (line: string) => line.split(': ')[0] ?? '';
   const [kept, known] = [new Set(later), new Set(earlier.map(pathOf))];
+  const fields = later.filter((line) => line.includes(': '));
   const isNewlyRequired = (path: string) =>
     !known.has(path) && known.has(/^(.+)\.\w+$/.exec(path)?.[1] ?? path);
   return [
     ...earlier.filter((line) => !kept.has(line)).map((line) => `dropped: ${line}`),
-    ...later.filter((line) => isNewlyRequired(pathOf(line))).map((line) => `not optional: ${line}`),
+    ...fields.filter((line) => isNewlyRequired(pathOf(line))).map((line) => `not optional: ${line}`),
   ];
 }
