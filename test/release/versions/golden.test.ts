@@ -3,6 +3,7 @@ import { appendFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { beforeAll, describe, expect, it } from 'vitest';
+import { migrateSegments } from '../../../dist/disk/migration.js';
 import { FrameKind } from '../../../dist/net/codec/frame.js';
 import { SteppedDisk } from '../../disk/stepped-disk.ts';
 import { temporaryDirectory } from '../../support/cluster.ts';
@@ -16,6 +17,7 @@ import {
   bytesOf,
   CURRENT,
   changedReleases,
+  connectableReleases,
   freeze,
   GOLDEN,
   load,
@@ -37,9 +39,8 @@ beforeAll(async () => {
   outline = outlineOf(await record());
 }, 120_000);
 
-describe.each([CURRENT, ...Object.keys(releases)])('the recording %s', { timeout: 60_000 }, (name) => {
+describe.each([CURRENT, ...connectableReleases()])('what %s sends', (name) => {
   const recording = load(name);
-  const { tokens, meaning, evictions, log } = recording.contents;
 
   it('has no name or field that this build has renamed or dropped', () => {
     expect(breakingChanges(outlineOf(recording), outline)).toEqual([]);
@@ -53,6 +54,11 @@ describe.each([CURRENT, ...Object.keys(releases)])('the recording %s', { timeout
     for (const [kind, recorded, hex] of recording.frames)
       expect(meaningOf(kind, hex), kind).toMatchObject(recorded);
   });
+});
+
+describe.each([CURRENT, ...Object.keys(releases)])('what %s stores', (name) => {
+  const recording = load(name);
+  const { tokens, meaning, evictions, log } = recording.contents;
 
   it.for(recording.samples)('has a sample of %s with the same meaning', async ([kind, recorded, parts]) => {
     expect(await readSample(kind, parts)).toMatchObject(recorded);
@@ -90,6 +96,7 @@ describe.each([CURRENT, ...Object.keys(releases)])('the recording %s', { timeout
 
   it('has log files and a checkpoint with the same entries', async () => {
     using dir = unpack(recording, 'log');
+    migrateSegments(dir.path);
     expect(readLog(dir.path)).toEqual(log);
     expect(await readFromCheckpoint(dir.path, new SteppedDisk(LOG_OPTIONS))).toEqual(log);
   });

@@ -6,6 +6,7 @@ import { ROOT } from '../../../support/markdown.ts';
 import { breakingChanges } from './json-types.ts';
 import {
   changedReleases,
+  connectableReleases,
   freeze,
   GOLDEN,
   load,
@@ -26,11 +27,9 @@ const releases = Object.keys(releasesIn(GOLDEN));
 for (const changed of changedReleases(GOLDEN))
   program.error(`error: the recording of ${changed} has changed. Restore it with git`);
 if (freezes && releases.includes(version))
-  program.error(
-    `error: the formats of ${version} are already frozen. Set the next version in package.json. If ${version} was never published, you can instead delete its folder in ${GOLDEN} and its line in released.json`,
-  );
+  program.error(`error: the formats of ${version} are already frozen. Set the next version in package.json`);
 const recording = await record();
-for (const release of releases) {
+for (const release of connectableReleases()) {
   const changes = breakingChanges(outlineOf(load(release)), outlineOf(recording));
   if (changes.length > 0)
     program.error(`error: these changes would break ${release}:\n${changes.join('\n')}`);

@@ -1,4 +1,7 @@
-/** The folder `golden/`: `current/` describes this checkout, and each release has a frozen copy of its own. */
+/**
+ * The folder `golden/`: `current/` describes this checkout, and each release has a frozen copy of its own. The releases
+ * before 0.1.0 are named by their commits.
+ */
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -18,6 +21,9 @@ export const GOLDEN = join(import.meta.dirname, '../golden');
 export const CURRENT = 'current';
 /** The checksum of each release's folder. Git cannot tell what a release contained, because a clone may be shallow. */
 const RELEASED = 'released.json';
+
+/** Later builds open the directories and archives of this release, but cannot be its peers or siblings. */
+const STORED_ONLY = '0b77c77f';
 
 /** `close()` can interrupt a probe of the archive, or the write of a file. */
 const LEFTOVER = /probes|temporary|\.tmp$/;
@@ -74,9 +80,12 @@ export function outlineOf({ names, fields, frames, samples, files }: Recording):
     ...names,
     ...fields,
     ...sorted([...frames, ...samples].map(([kind]) => `sample ${kind}`)),
-    ...sorted(Object.keys(files).map((path) => `path ${path.replaceAll(/\d+/g, 'N')}`)),
+    ...sorted(Object.keys(files).map((path) => `path ${migratedPath(path).replaceAll(/\d+/g, 'N')}`)),
   ];
 }
+
+/** The renames of `src/disk/migration.ts`. */
+const migratedPath = (path: string) => path.replace(/\.log$/, '.wal').replace(/\.rdb$/, '.state');
 
 function contentOf(base64: string): Content {
   const bytes = Buffer.from(base64, 'base64');
@@ -136,12 +145,16 @@ function checksumOf(folder: string): string | undefined {
 
 export const releasesIn = (golden: string): Record<string, string> => readJson(join(golden, RELEASED));
 
+/** Returns the releases with which this build can share a cluster or a directory. */
+export const connectableReleases = (): string[] =>
+  Object.keys(releasesIn(GOLDEN)).filter((name) => name !== STORED_ONLY);
+
 /** Returns the releases whose recording was edited or deleted, or has no checksum. */
 export function changedReleases(golden: string): string[] {
   const releases = releasesIn(golden);
   const versions = sorted([
     ...Object.keys(releases),
-    ...readdirSync(golden).filter((name) => /^\d/.test(name)),
+    ...readdirSync(golden).filter((name) => name !== CURRENT && name !== RELEASED && !name.startsWith('.')),
   ]);
   return versions.filter((version) => checksumOf(join(golden, version)) !== releases[version]);
 }

@@ -16,8 +16,8 @@ const TABLE = { key: 'table', members: [...'abcdefghijklmnop', 'long'.repeat(20)
 export interface Tokens {
   readonly feedPosition: string;
   readonly scanCursor: string;
-  /** Of `SSCAN` on {@link TABLE}. */
-  readonly setCursor: string;
+  /** Of `SSCAN` on {@link TABLE}. The recordings before 0.1.0 have neither. */
+  readonly setCursor?: string;
   readonly scriptSha: string;
   /** `DUMP` payloads in base64, by key. */
   readonly dumps: Readonly<Record<string, string>>;
@@ -73,7 +73,7 @@ export async function readStore(store: Store, { scanCursor, setCursor, scriptSha
     digest: await store.digest(),
     values: await readValues(store),
     afterCursor: (await store.scan(scanCursor, { count: 10_000 })).keys.sort(),
-    afterSetCursor: (await store.sscan(TABLE.key, setCursor, { count: 10_000 })).members.sort(),
+    afterSetCursor: setCursor && (await store.sscan(TABLE.key, setCursor, { count: 10_000 })).members.sort(),
     script: await store.call('EVALSHA', scriptSha, 0),
     function: await store.call('FCALL', 'answer', 0),
     lock: await store.lock('lock', { ttlMs: 1, waitMs: 0 }).catch(({ code }) => code),
