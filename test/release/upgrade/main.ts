@@ -7,6 +7,7 @@ import { stopOnSignals, tarballOf } from './command.ts';
 import { checkoutRelease, installPm2, installRelease } from './install.ts';
 import {
   refuseNewerData,
+  reloadOneWay,
   reloadWorkers,
   restoreBackups,
   rollCopies,
@@ -30,9 +31,10 @@ const program = new Command('npm run test:upgrade --')
   )
   .argument('<tarball>', 'from `npm pack holdfast@VERSION`, or from `npm run package` in another checkout')
   .addOption(new Option('--only <scenario>', 'run one scenario').choices(Object.keys(SCENARIOS)))
+  .addOption(new Option('--one-way', 'only reload PM2 workers, without a rollback').conflicts('only'))
   .showHelpAfterError()
   .parse();
-const { only } = program.opts<{ only?: string }>();
+const { only, oneWay } = program.opts<{ only?: string; oneWay?: true }>();
 const tarball = tarballOf(program);
 
 // All temporary files go here, including those of an interrupted step. PM2's sockets need a short path.
@@ -55,6 +57,11 @@ async function main(): Promise<void> {
     Promise.all([installRelease(tarball, temporary, signal), checkoutRelease(temporary)]),
   );
   await step('install PM2', () => installPm2(signal));
+  if (oneWay) {
+    await reloadOneWay(other, own, step);
+    console.log(`Passed: ${own.label} can replace ${other.label}.`);
+    return;
+  }
   const [older, newer] = other.clusterVersion <= own.clusterVersion ? [other, own] : [own, other];
   const isSameVersion = older.clusterVersion === newer.clusterVersion;
   for (const [name, scenario] of Object.entries(SCENARIOS)) {

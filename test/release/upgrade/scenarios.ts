@@ -1,6 +1,6 @@
 /** What users do with two releases. In each scenario, `from` creates the store, `to` replaces it, and `from` returns. */
 import assert from 'node:assert/strict';
-import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { OpenOptions, StoreStatus } from 'holdfast';
 import { temporaryDirectory } from '../../support/cluster.ts';
@@ -86,11 +86,22 @@ async function connectClients(cluster: ProcessCluster, release: Release): Promis
   });
 }
 
-/** `pm2 reload` of `deploy/node`, during which workers of both releases share the directory. */
-export async function reloadWorkers(from: Release, to: Release, step: Step): Promise<void> {
+/** A reload to `to`, and back. */
+export const reloadWorkers = (from: Release, to: Release, step: Step) => reload(from, [to, from], step);
+
+/** For a release that cannot open the files of later ones. */
+export const reloadOneWay = (from: Release, to: Release, step: Step) => reload(from, [to], step);
+
+/**
+ * `pm2 reload` of `deploy/node`, during which workers of two releases share the directory. Every few requests cause a
+ * snapshot, so the old workers also write some after a new one has joined them.
+ */
+async function reload(from: Release, releases: readonly Release[], step: Step): Promise<void> {
   await using guide = new Guide();
   const port = await guide.usePm2();
-  guide.env.HOLDFAST_SECRET = SECRET;
+  Object.assign(guide.env, { HOLDFAST_SECRET: SECRET, HOLDFAST_SNAPSHOT_LOG_BYTES: '2048' });
+  const shard = join(guide.cwd, 'app-data/shard-0');
+  const snapshots = () => readdirSync(shard).filter((name) => /^snapshot-[\d-]+\.\w+$/.test(name));
   const deploy = async ({ packageDir }: Release, command: string) => {
     const link = join(guide.cwd, 'node_modules/holdfast');
     rmSync(link);
@@ -105,16 +116,37 @@ export async function reloadWorkers(from: Release, to: Release, step: Step): Pro
     assert(!/Error|holdfast: (fault|optionsDiffer)/.test(guide.pm2Output('error')), 'a worker has failed');
     return visits;
   };
+  const untilListening = async () => {
+    let reply: string | undefined;
+    await until('a worker listens', async () => {
+      reply = await visit(port).catch(() => undefined);
+      return reply !== undefined;
+    });
+    assert.equal(reply, `${++visits}\n`);
+  };
+  const countUntilSnapshot = () => {
+    const before = snapshots();
+    return until('a snapshot is written', async () => {
+      await count();
+      return snapshots().some((name) => !before.includes(name));
+    });
+  };
   try {
     await step(`start PM2 with ${from.label}`, async () => {
       await deploy(from, 'pm2 start ecosystem.config.cjs');
-      await until('a worker listens', () => visit(port).then(Boolean, () => false));
-      visits = Number(await visit(port));
+      await untilListening();
     });
-    for (const release of [to, from])
+    for (const release of releases) {
+      await step('write a snapshot', countUntilSnapshot);
       await step(`reload PM2 with ${release.label}`, () =>
         whileCounting(count, () => deploy(release, 'pm2 reload app')).then(count),
       );
+      // The reloaded workers have the data from the previous ones, so only a start reads the files.
+      await step('stop and start all workers', async () => {
+        await deploy(release, 'pm2 stop app && pm2 start app');
+        await untilListening();
+      });
+    }
   } catch (error) {
     process.stderr.write(guide.pm2Output('error'));
     throw error;
