@@ -41,6 +41,8 @@ const LONG_ONLY = [
   'test/libraries/large-queue.test.ts',
   // Installs Next.js, Nuxt and SvelteKit. test/release/package.test.ts checks what their file tracers need.
   'test/libraries/frameworks.test.ts',
+  // Compiles the crate again, in a clone that npm makes.
+  'test/release/git-install.test.ts',
   // Installs a registry, and rehearses several releases on it.
   'test/release/registry/rehearsal.test.ts',
   // Compiles the crate again, as a future release to upgrade to.

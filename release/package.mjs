@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { cp } from 'node:fs/promises';
-import { basename, join, relative, resolve } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { npm } from '../tools/npm.mjs';
 import { notices } from './notices.mjs';
@@ -33,8 +33,8 @@ const OUT = resolve(flags.out ?? STAGE);
 const MAIN = join(STAGE, 'holdfast');
 /** The full build. Only a subset goes into the package. */
 const BUILT = join(STAGE, 'built');
-/** Development-only package.json fields. */
-const DEVELOPMENT = ['private', 'scripts', 'devDependencies', 'overrides', 'napi'];
+/** The package.json fields for development, and for an install from git. */
+const DEVELOPMENT = ['private', 'files', 'scripts', 'devDependencies', 'overrides', 'napi'];
 /** Files to ship even though they are not reachable from an entry point. */
 const ASSETS = ['dist/console/page', 'dist/LICENSES.txt'];
 /** Pages to ship besides those that error messages and the console refer to. */
@@ -50,6 +50,7 @@ const pack = async (folder) =>
   console.log(await npm(['pack', folder, '--ignore-scripts', '--pack-destination', OUT], ROOT));
 const writeManifest = (path, fields) =>
   writeFileSync(path, `${JSON.stringify({ ...fields, ...ORIGIN }, null, 2)}\n`);
+const pathsIn = (value) => (typeof value === 'string' ? [value] : Object.values(value).flatMap(pathsIn));
 const addonOf = (platform) => `holdfast.${platform}.node`;
 
 /**
@@ -63,19 +64,6 @@ function temporaryStage() {
   process.on('SIGINT', () => process.exit(130));
   process.on('SIGTERM', () => process.exit(143));
   return dir;
-}
-
-/** The entry for CommonJS: the same module, and types that TypeScript accepts for `require()` with `--module node16`. */
-function required({ types, require, default: code }) {
-  const path = types.replace(/\.ts$/, '.cts');
-  const module = `./${basename(code)}`;
-  // `export *` leaves out the default export.
-  const hasDefault = /^export default /m.test(readFileSync(join(MAIN, types), 'utf8'));
-  const lines = ['*', ...(hasDefault ? ['{ default }'] : [])].map(
-    (names) => `// @ts-ignore: Node.js loads ES modules with require().\nexport ${names} from '${module}';\n`,
-  );
-  writeFileSync(join(MAIN, path), lines.join(''));
-  return { types: path, default: require ?? code };
 }
 
 async function copyPages(pages) {
@@ -92,9 +80,7 @@ async function copyPages(pages) {
 /** Copies the code, the types and the pages that a user can reach. */
 async function copyReachable() {
   node('tools/bundle.mjs', '--package', join(BUILT, 'dist'));
-  const entries = [manifest.bin, ...Object.values(manifest.exports)]
-    .flatMap((entry) => (typeof entry === 'string' ? entry : Object.values(entry)))
-    .filter((path) => path !== './package.json');
+  const entries = pathsIn([manifest.bin, manifest.exports]).filter((path) => path !== './package.json');
   const files = reachableFrom(entries.map((path) => join(BUILT, path)));
   for (const path of [...[...files].map((file) => relative(BUILT, file)), ...ASSETS])
     await cp(join(BUILT, path), join(MAIN, path), { recursive: true });
@@ -140,15 +126,5 @@ if (flags.split) {
 }
 
 for (const field of DEVELOPMENT) delete manifest[field];
-// With `"module": "commonjs"`, which ts-jest sets, TypeScript 5 ignores `exports` and reads this field instead.
-const subpaths = Object.entries(manifest.exports).filter(([name, { types }]) => name !== '.' && types);
-manifest.typesVersions = {
-  '*': Object.fromEntries(subpaths.map(([name, { types }]) => [name.slice('./'.length), [types]])),
-};
-for (const [name, entry] of Object.entries(manifest.exports)) {
-  // The first condition that matches wins, so `require` must precede `types`.
-  if (entry.types !== undefined)
-    manifest.exports[name] = { require: required(entry), types: entry.types, default: entry.default };
-}
 writeManifest(join(MAIN, 'package.json'), manifest);
 await pack(MAIN);

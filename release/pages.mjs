@@ -16,6 +16,7 @@ export function asPublished(text) {
       /^(holdfast is not on npm yet|First \[?build the tarball).*/gm,
       'holdfast comes with a prebuilt addon, so it needs no compiler.',
     )
+    .replace(/(?<=install )git\+\S+/g, 'holdfast')
     .replace(/\.\.\/holdfast\/build\/npm\/\S+\.tgz/g, 'holdfast')
     .replace(/(?<=install |PACKAGE=)(\.\/holdfast-|holdfast@)\d[\w.-]+/g, `holdfast@${PROJECT.version}`)
     .replace(/(?<=\bholdfast[-:])\d+\.\d+\.\d+(-rc\.\d+)?/g, PROJECT.version);

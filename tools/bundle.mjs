@@ -84,7 +84,7 @@ const ownUrls = {
  * `import` gets one copy of the package. The plain `require` also lets file tracers find the module.
  */
 function writeCommonJs(entry) {
-  const path = join(dir, relative('dist', entry.require));
+  const path = join(dir, relative('dist', entry.require.default));
   const loader = `./${withSlashes(relative(dirname(path), join(dir, 'entries/commonjs.cjs')))}`;
   const module = `./${basename(entry.default)}`;
   const lines = [
@@ -94,6 +94,21 @@ function writeCommonJs(entry) {
   ];
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, `${lines.join('\n')}\n`);
+}
+
+/**
+ * Writes the types that TypeScript accepts for `require()` with `--module node16`. In package.json, `require` precedes
+ * `types`, because the first condition that matches wins. `typesVersions` serves `"module": "commonjs"`, which ts-jest
+ * sets, and with which TypeScript 5 ignores `exports`.
+ */
+function writeCommonJsTypes(entry) {
+  const module = `./${basename(entry.default)}`;
+  // `export *` leaves out the default export.
+  const hasDefault = /^export default /m.test(readFileSync(join(dir, relative('dist', entry.types)), 'utf8'));
+  const lines = ['*', ...(hasDefault ? ['{ default }'] : [])].map(
+    (names) => `// @ts-ignore: Node.js loads ES modules with require().\nexport ${names} from '${module}';\n`,
+  );
+  writeFileSync(join(dir, relative('dist', entry.require.types)), lines.join(''));
 }
 
 /** Returns the path of `source` relative to the final location of the source map `map`. */
@@ -114,15 +129,16 @@ function writeTypes() {
     writeFileSync(join(dir, path), types.replace(TYPESCRIPT_IMPORT, '$1.js'));
   }
   // Since version 6, TypeScript loads the types of Node.js only on request, and ours need `Buffer`.
-  for (const { types } of Object.values(manifest.exports)) {
-    if (types === undefined) continue;
-    const path = join(dir, relative('dist', types));
+  for (const entry of entries) {
+    const path = join(dir, relative('dist', entry.types));
     writeFileSync(path, `/// <reference types="node" />\n${readFileSync(path, 'utf8')}`);
+    writeCommonJsTypes(entry);
   }
 }
 
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const { dependencies, peerDependencies } = manifest;
+const entries = Object.values(manifest.exports).filter((entry) => typeof entry === 'object');
 const { values } = parseArgs({ options: { package: { type: 'string' }, 'no-types': { type: 'boolean' } } });
 const target = values.package ?? join(ROOT, 'dist');
 // Programs may be running from the target directory, so update it only once the build is complete.
@@ -167,7 +183,7 @@ writeFileSync(join(dir, 'LICENSES.txt'), `The command line contains these librar
 await bundlePage(dir);
 writeTracedFiles({ dir, src: SRC, sources, page: PAGE, manifest });
 
-for (const entry of Object.values(manifest.exports)) if (entry.require !== undefined) writeCommonJs(entry);
+for (const entry of entries) writeCommonJs(entry);
 // A `.cjs` file in src/ is copied as it is. It replaces a generated entry point with the same path.
 for (const path of files) if (path.endsWith('.cjs')) await cp(join(SRC, path), join(dir, path));
 if (!values['no-types']) writeTypes();

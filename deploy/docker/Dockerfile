@@ -2,7 +2,7 @@
 # See "Docker" in docs/reference/deployment.md.
 FROM node:26-bookworm-slim AS build
 # A version on npm, or a tarball in this directory.
-ARG PACKAGE=./holdfast-0.1.0.tgz
+ARG PACKAGE=./holdfast-0.2.0.tgz
 WORKDIR /context
 COPY . .
 # The AWS SDK is needed only for an S3 archive.

@@ -16,7 +16,7 @@ x-environment: &environment
 
 # No `depends_on`: all peers must be running at the same time to bootstrap the cluster.
 x-peer: &peer
-  image: holdfast:0.1.0
+  image: holdfast:0.2.0
   restart: unless-stopped
   stop_grace_period: 30s
   mem_limit: 3g

@@ -108,7 +108,7 @@ spec:
                   matchLabels: { app: holdfast }
       containers:
         - name: holdfast
-          image: holdfast:0.1.0
+          image: holdfast:0.2.0
           args: [serve, --json]
           # Provides HOLDFAST_BACKUP_ARCHIVE and its credentials. Pods won't start until this Secret exists.
           envFrom:

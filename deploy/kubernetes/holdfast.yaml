@@ -89,7 +89,7 @@ spec:
                 matchLabels: { app: holdfast }
       containers:
         - name: holdfast
-          image: holdfast:0.1.0
+          image: holdfast:0.2.0
           args: [serve, --json]
           env:
             - name: NAMESPACE

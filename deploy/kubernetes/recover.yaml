@@ -17,7 +17,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: recover
-          image: holdfast:0.1.0
+          image: holdfast:0.2.0
           args: [recover, /data/store, --name, holdfast-0, --secret-file, /etc/holdfast/secret]
           # Set the same archive as in holdfast.yaml, and the Job will reject a survivor that is far behind it.
           # env:

@@ -1,7 +1,7 @@
 # The service image. The build context is this directory. See docs/deploy/named-peers.md.
 FROM node:26-bookworm-slim AS dependencies
 # A version on npm, or a tarball in this directory.
-ARG PACKAGE=./holdfast-0.1.0.tgz
+ARG PACKAGE=./holdfast-0.2.0.tgz
 # The lock file links to ../.., which npm can only remove if this directory is deep enough.
 WORKDIR /build/examples/service
 COPY .npmrc package*.json *.tgz ./
