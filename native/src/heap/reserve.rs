@@ -183,7 +183,8 @@ fn release_to_host() {
     HOST.release();
 }
 
-/// Unwinds with [`OUT_OF_MEMORY`] if all blocks are in use.
+/// Unwinds with [`OUT_OF_MEMORY`] if all blocks are in use, unless enough memory was freed since. Unlike [`check_growth`], this
+/// runs for each element, so it skips refills even without the last block.
 #[inline]
 pub fn check() {
     let [.., last] = &BLOCKS;
