@@ -6,6 +6,7 @@ import { HoldfastError } from '../../base/errors.ts';
 import type { Shape } from '../../base/json-shape.ts';
 import { messageOf } from '../../base/kinds.ts';
 import { native } from '../../native/addon.ts';
+import { refuseEarlierLayout } from './earlier-layout.ts';
 import {
   bytesMaxOf,
   FORMAT,
@@ -234,8 +235,9 @@ export class Objects {
     const all = await this.timelines();
     const newest = all.at(-1);
     if (newest === undefined) return undefined;
-    const timeline = await this.timeline(newest.number).catch((error) => {
+    const timeline = await this.timeline(newest.number).catch(async (error) => {
       rethrowBug(error);
+      if (isDamage(error)) refuseEarlierLayout(await this.storage.list(folders.history(newest.number)));
       throw timelineError(error, all.length > 1);
     });
     return { timeline, storedAtMs: newest.beganAtMs };

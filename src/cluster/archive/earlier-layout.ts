@@ -1,0 +1,20 @@
+/** Recognizes the archives of development builds from before format 1 of the directory (rule V8). */
+import { HoldfastError } from '../../base/errors.ts';
+import type { StoredObject } from './storage/storage.ts';
+
+/** Their manifests were called `status`, or the names of their logs and snapshots had no cluster version. */
+const EARLIER_NAME =
+  /^history\/\d{8}\/(status\/\d{16}|shard-\d+\/(log|snapshots)\/\d{16}-\d{16}(-\d+){4,5})$/;
+
+/**
+ * Throws `VERSION` if the listing has an object of such a build. If it were ignored, a restore would miss its writes, and
+ * retention would delete the parts of its snapshots as abandoned.
+ */
+export function refuseEarlierLayout(listing: readonly StoredObject[]): void {
+  const found = listing.find(({ name }) => EARLIER_NAME.test(name));
+  if (found === undefined) return;
+  const reason = `the archive has backups of a development build that this release cannot read, such as ${found.name}`;
+  const remedy =
+    'Keep it, and start from the data directory with an empty archive elsewhere. Without that directory, run `holdfast backups export` with the build that wrote the archive, and restore the RDB file';
+  throw new HoldfastError('VERSION', `${reason}. ${remedy}`);
+}
