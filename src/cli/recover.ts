@@ -9,10 +9,9 @@ import {
   recoverCluster,
   refuseMajority,
 } from '../cluster/offline/recover.ts';
-import { DirectoryLock } from '../disk/directory-lock.ts';
 import { unlessCorrupt } from '../disk/durable-file.ts';
 import { checkFileNames, readIdentity, readName, shardFolders, storeFiles } from '../disk/identity.ts';
-import { hasEarlierSegments, migrateSegments } from '../disk/migration.ts';
+import { hasEarlierSegments } from '../disk/migration.ts';
 import type { CollectionLimits } from '../native/collection-limits.ts';
 import { open } from '../store/open/open.ts';
 import { type SurvivorArchiveFlags, survivorCheck } from './backups/survivor.ts';
@@ -59,16 +58,11 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
     );
 }
 
-/** Takes the lock only if the log must be migrated first, so that it also works beside a running store. */
+/** A migration would lock the deployed release out of its directory, although `--list` promises to change nothing. */
 function listLog(dir: string, count: number): void {
-  const folders = readIdentity(dir) === undefined ? [] : shardFolders(dir);
-  if (folders.some(hasEarlierSegments)) {
-    const lock = DirectoryLock.acquire(dir);
-    try {
-      for (const folder of folders) migrateSegments(folder);
-    } finally {
-      lock.release();
-    }
+  if (readIdentity(dir) !== undefined && shardFolders(dir).some(hasEarlierSegments)) {
+    const reason = `${dir} has the log files of an earlier release, which this one must rename before it can list them`;
+    throw new HoldfastError('VERSION', `${reason}: run --list with that release, or start this one first`);
   }
   printLine(entryTable(lastEntries(dir, count)));
 }

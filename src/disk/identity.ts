@@ -513,7 +513,7 @@ function readRecord(path: string): IdentityRecord | undefined {
     throw beyondRepair(`${path}, offset 0: the identity of the peer is damaged, its checksum is wrong`);
   }
   if (file.format !== FORMAT) throw newerFormat(path, Number(file.format));
-  return migrateIdentity(file.identity as object) as IdentityRecord;
+  return migrateIdentity(file.identity) as IdentityRecord;
 }
 
 /** Returns the bootstrap record in a data directory, or undefined if it has none. Changes no file. */

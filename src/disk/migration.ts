@@ -1,25 +1,31 @@
 /**
- * Opens the data directories of earlier releases (rule V8). No other module knows their names. Each step is one rename,
+ * Opens the data directories of earlier releases (rule V8). The rest of the store knows only today's names. Each step is one rename,
  * so the next start continues a migration that was interrupted.
  */
 import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { attempt, rethrowBug } from '../base/bugs.ts';
 import { HoldfastError } from '../base/errors.ts';
 import { parseJson } from '../base/json-shape.ts';
 import { shortageOf } from '../base/shortage.ts';
 import { removeLeftover, renameSync } from '../platform/files.ts';
 import { fileError, syncDirectory, unlessCorrupt } from './durable-file.ts';
-import { hasSnapshot, type LogLocation } from './log-content.ts';
-import { LogFile } from './log-file.ts';
+import type { LogLocation } from './log-content.ts';
+import { LogFile, readWatermark } from './log-file.ts';
 import { NEEDED_FILES, type NeededFile, namePattern } from './needed-files.ts';
-import { describeSnapshot, isSnapshotDraft, listSnapshots, snapshotPath } from './snapshot-files.ts';
+import { describeSnapshot, isSnapshotDraft, type SnapshotFile } from './snapshot-files.ts';
 
 const { segment, snapshot } = NEEDED_FILES;
 /** Format 1. */
 const EARLIER_SEGMENT: NeededFile = { ...segment, suffix: '.log' };
 /** Formats 1 and 2. */
 const EARLIER_SNAPSHOT: NeededFile = { ...snapshot, suffix: '.rdb' };
+/** The fields of `identity` in development builds before format 1. */
+const RENAMED_FIELDS = new Map([
+  ['founding', 'bootstrap'],
+  ['foundedAtMs', 'bootstrappedAtMs'],
+  ['afterStatus', 'afterManifest'],
+]);
 /** Builds with this file had other layouts of snapshots and log entries, under the same version numbers. */
 const UNREADABLE_IDENTITY = 'identity.json';
 
@@ -47,63 +53,78 @@ function currentName(name: string): string {
 }
 
 /**
- * Splits the segments with the earlier suffix. They are renamed oldest first, so the `pending` ones follow all current
- * segments. The `stray` ones belong to a second log, as after unpacking an old backup over the directory.
+ * Returns the segments to rename, in order. The one that the watermark refers to comes last, so a folder with both suffixes
+ * is either in the middle of a migration, or has a complete log and some other files, as after unpacking an old backup.
  */
-function earlierSegments(names: readonly string[]): { pending?: string[]; stray?: string[] } {
-  const newest = names.findLast((name) => namePattern(segment).test(name)) ?? '';
+function pendingSegments(folder: string, names: readonly string[]): string[] {
   const earlier = names.filter((name) => namePattern(EARLIER_SEGMENT).test(name));
-  return Object.groupBy(earlier, (name) => (currentName(name) > newest ? 'pending' : 'stray'));
+  if (earlier.length === 0 || earlier.some((name) => names.includes(currentName(name)))) return [];
+  const sequence = unlessCorrupt(() => readWatermark(folder))?.position.sequence;
+  const last = earlier.find((name) => Number.parseInt(name, 10) === sequence);
+  if (last !== undefined) return [...earlier.filter((name) => name !== last), last];
+  return names.some((name) => namePattern(segment).test(name)) ? [] : earlier;
 }
 
-/** Maps each name in the folder of a shard that an earlier release would have accepted to its current form. */
+/** Maps each name in the folder of a shard to its current form, except for segments that do not belong to its log. */
 export function namesAfterMigration(folder: string): string[] {
   const names = namesIn(folder);
-  const { stray = [] } = earlierSegments(names);
-  return names.map((name) => (stray.includes(name) ? name : currentName(name)));
+  const pending = pendingSegments(folder, names);
+  const isStray = (name: string) => namePattern(EARLIER_SEGMENT).test(name) && !pending.includes(name);
+  return names.map((name) => (isStray(name) ? name : currentName(name)));
 }
 
 /** Whether the log in the folder of a shard can only be read after {@link migrateSegments}. */
 export function hasEarlierSegments(folder: string): boolean {
-  return earlierSegments(namesIn(folder)).pending !== undefined;
+  return pendingSegments(folder, namesIn(folder)).length > 0;
 }
 
 /** Renames the segments in the folder of a shard. The caller must have locked the data directory. */
 export function migrateSegments(folder: string): void {
-  for (const name of earlierSegments(namesIn(folder)).pending ?? []) rename(folder, name);
+  for (const name of pendingSegments(folder, namesIn(folder))) rename(folder, name);
 }
 
 /**
- * Renames the segments of a shard and the snapshot that it needs, and removes the drafts of killed processes. The caller
- * must have locked the data directory.
+ * Renames the segments of a shard and the snapshot that they continue, and removes the drafts of killed processes. The
+ * caller must have locked the data directory.
+ *
+ * Only the log can tell that snapshot from a backup with such a name. After a rollback, for example, the folder has a stale
+ * snapshot with the current suffix, and the log continues a newer one with the earlier suffix.
  */
 export function migrateShard(location: LogLocation): void {
   const { dir } = location;
   migrateSegments(dir);
-  const names = namesIn(dir);
-  const earlier = names.filter((name) => !names.includes(currentName(name)));
-  for (const name of earlier)
-    if (isSnapshotDraft(currentName(name))) attempt(() => removeLeftover(join(dir, name)));
-  const candidates = earlier.filter((name) => namePattern(EARLIER_SNAPSHOT).test(name));
-  if (candidates.length > 0) for (const name of ownSnapshots(location, candidates)) rename(dir, name);
+  for (const name of namesIn(dir))
+    if (name !== currentName(name) && isSnapshotDraft(currentName(name)))
+      attempt(() => removeLeftover(join(dir, name)));
+  const snapshots = earlierSnapshots(dir);
+  const base = snapshots.length > 0 ? unlessCorrupt(() => LogFile.read(location, undefined).base) : undefined;
+  const continued = snapshots.find(
+    ({ entryId }) => entryId.index === base?.index && entryId.term === base.term,
+  );
+  if (continued !== undefined) rename(dir, basename(continued.path));
 }
 
 /**
- * Tells the store's snapshots from backups with such a name. Only the log can: after a rollback, the folder has a stale
- * snapshot with the current suffix, and the log continues a newer one with the earlier suffix.
+ * Renames the other snapshots of a damaged shard, because `holdfast recover` starts from the newest intact one. The caller
+ * must have locked the data directory.
+ *
+ * @param isOwn - Whether the contents of the file prove that this shard wrote it.
  */
-function ownSnapshots(location: LogLocation, candidates: readonly string[]): string[] {
-  const { dir } = location;
-  const base = unlessCorrupt(() => LogFile.read(location, undefined).base);
-  if (base !== undefined && hasSnapshot(dir, base)) return [];
-  const continued =
-    base && candidates.find((name) => join(dir, currentName(name)) === snapshotPath(dir, base));
-  if (continued !== undefined) return [continued];
-  // The shard is damaged. `holdfast recover` starts from the newest intact snapshot, so it must see the newer ones.
-  const newestIndex = listSnapshots(dir)[0]?.entryId.index ?? 0;
-  return candidates.filter(
-    (name) => (describeSnapshot(dir, currentName(name))?.entryId.index ?? 0) > newestIndex,
-  );
+export async function migrateOtherSnapshots(
+  folder: string,
+  isOwn: (file: SnapshotFile) => Promise<boolean>,
+): Promise<void> {
+  for (const file of earlierSnapshots(folder)) if (await isOwn(file)) rename(folder, basename(file.path));
+}
+
+/** Returns the files that have the earlier name of a snapshot, unless its current name is taken. */
+function earlierSnapshots(folder: string): SnapshotFile[] {
+  const names = namesIn(folder);
+  return names.flatMap((name) => {
+    const current = currentName(name);
+    const entryId = names.includes(current) ? undefined : describeSnapshot(folder, current)?.entryId;
+    return entryId === undefined ? [] : { path: join(folder, name), entryId };
+  });
 }
 
 /** Each rename is synced before the next, because a power failure could otherwise keep a later one and lose an earlier one. */
@@ -118,12 +139,13 @@ function rename(folder: string, name: string): void {
 }
 
 /** Returns the record of an identity file with the current names of its fields. The next write stores them. */
-export function migrateIdentity(record: object): object {
-  if (!('founding' in record)) return record;
-  const { founding, ...rest } = record;
-  if (founding === null) return { ...rest, bootstrap: null };
-  const { foundedAtMs, ...bootstrap } = founding as { foundedAtMs?: number };
-  return { ...rest, bootstrap: { ...bootstrap, bootstrappedAtMs: foundedAtMs } };
+export function migrateIdentity(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  const fields = Object.entries(value).map(([name, field]) => [
+    RENAMED_FIELDS.get(name) ?? name,
+    migrateIdentity(field),
+  ]);
+  return Object.fromEntries(fields);
 }
 
 /** Throws `VERSION` if `dir`, which has no identity file, has a store that is too old for a migration. */
@@ -135,6 +157,6 @@ export function refuseUnreadableStore(dir: string): void {
   const reason = `${dir} has a store of a development build that this release cannot read; its data was not changed`;
   const save = "Open it with the build that wrote it, and call store.save('dump.rdb', { version: 12 })";
   const restore =
-    'Then run `holdfast rdb restore dump.rdb --dir NEW_DIR` with this release, or `holdfast recover NEW_DIR --rdb dump.rdb` for peers';
+    'Then run `holdfast rdb restore dump.rdb --dir NEW_DIR` with this release, or for peers `holdfast recover NEW_DIR --rdb dump.rdb --name a --peers a=HOST:PORT,b=...`';
   throw new HoldfastError('VERSION', `${reason}. ${save}. ${restore}`);
 }

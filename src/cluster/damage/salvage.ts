@@ -14,6 +14,7 @@ import {
 } from '../../disk/identity.ts';
 import { LogFile, readWatermark } from '../../disk/log-file.ts';
 import { endOf, includes, type LogHistory, withLogTerms } from '../../disk/log-history.ts';
+import { migrateOtherSnapshots } from '../../disk/migration.ts';
 import { isCopy } from '../../disk/needed-files.ts';
 import { SnapshotFiles, snapshotPath } from '../../disk/snapshot-files.ts';
 import type { LogPosition } from '../../native/addon-disk.ts';
@@ -21,7 +22,7 @@ import { readBootId } from '../../platform/system.ts';
 import { checkRdb } from '../../rdb/check.ts';
 import { readSalvage, type Salvaged } from './log-salvage.ts';
 import { publishChunks, type RescuedShard, readRescued } from './rescue-file.ts';
-import { rescuedHistory, snapshotHistory } from './snapshot-history.ts';
+import { isOwnSnapshot, rescuedHistory, snapshotHistory } from './snapshot-history.ts';
 
 /** The content of a log, or what is left of it. */
 export interface ReadLog extends Pick<Salvaged, 'base' | 'entries'> {
@@ -66,6 +67,7 @@ export async function readLog({
     return LogFile.read(location, readBootId());
   });
   const isWhole = log && (log.base.index === 0 || (await isIntact(snapshotPath(location.dir, log.base))));
+  if (!isWhole) await migrateOtherSnapshots(location.dir, (file) => isOwnSnapshot(file, location));
   const kept = saved && (log ?? (await readSalvage(location, closedAt, isIntact)));
   const isCovered = saved && kept && (await includesRescued(dir, shard, kept, saved));
   const isBehind = log && saved && !isCovered;

@@ -1,17 +1,27 @@
 /** The directories of earlier releases open whole in every mode and tool, and no other file is touched (rule V8). */
-import fs, { copyFileSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import fs, {
+  copyFileSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { checkStartable, shardFolders } from '../../../dist/disk/identity.js';
+import { checkStartable, Identity, shardFolders } from '../../../dist/disk/identity.js';
+import { LogFile } from '../../../dist/disk/log-file.js';
 import { migrateSegments } from '../../../dist/disk/migration.js';
 import { printed, run, startInTest } from '../../cli/run-cli.ts';
 import { ONE_SNAPSHOT, SOON, Workers, writeUntilSnapshot } from '../../cluster/sharing/workers.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 import { filesOf } from '../../support/files.ts';
-import { readLog } from './formats/log.ts';
+import { LOG_OPTIONS, readLog } from './formats/log.ts';
 import { load, type Recording, unpack } from './formats/recording.ts';
 import { readValues } from './formats/stores.ts';
 
@@ -35,6 +45,22 @@ function downgrade(dir: string, format: 1 | 2): void {
       const earlier = name.replace(/\.state$/, '.rdb').replace(/\.wal$/, format === 1 ? '.log' : '.wal');
       renameSync(join(folder, name), join(folder, earlier));
     }
+}
+
+/** Lets a function of `node:fs` fail after `count` calls. */
+function failing(name: 'readdirSync' | 'renameSync', count: number, code: 'EIO' | 'EMFILE'): Disposable {
+  const real = fs[name] as (...args: unknown[]) => never;
+  const spy = vi.spyOn(fs, name).mockImplementation((...args: unknown[]) => {
+    if (spy.mock.calls.length <= count) return real(...args);
+    throw Object.assign(new Error(code), { code, errno: -constants.errno[code] });
+  });
+  syncBuiltinESMExports();
+  return {
+    [Symbol.dispose]() {
+      spy.mockRestore();
+      syncBuiltinESMExports();
+    },
+  };
 }
 
 describe.each([
@@ -65,9 +91,8 @@ describe.each([
     expect(await redis.get('counter')).toBe('3');
   });
 
-  it('is listed and recovered without a loss', async () => {
+  it('is recovered without a loss', async () => {
     using dir = unpack(recording, 'directory');
-    expect((await run(['recover', dir.path, '--list', '1'])).stdout).toContain(' 0:52 ');
     const { stdout } = await run(['recover', dir.path]);
     expect(stdout).toContain('it is the only voter');
     expect(stdout).not.toContain('damaged');
@@ -151,18 +176,9 @@ it('after a rollback, the snapshot that the log continues wins over a stale one'
 
 it.each([0, 1, 2, 3])('a migration that ends after %i of four renames is continued', (count) => {
   using dir = unpack(FORMAT_1, 'log');
-  const { renameSync: realRename } = fs;
-  const rename = vi.spyOn(fs, 'renameSync').mockImplementation((from, to) => {
-    if (rename.mock.calls.length > count)
-      throw Object.assign(new Error('the end'), { code: 'EIO', errno: -5 });
-    realRename(from, to);
-  });
-  syncBuiltinESMExports();
-  try {
+  {
+    using _ = failing('renameSync', count, 'EIO');
     expect(() => migrateSegments(dir.path)).toThrow(/cannot rename/);
-  } finally {
-    rename.mockRestore();
-    syncBuiltinESMExports();
   }
   migrateSegments(dir.path);
   expect(readLog(dir.path)).toEqual(FORMAT_1.contents.log);
@@ -193,9 +209,30 @@ it('a backup with the name of a snapshot stays in a store that has no snapshot',
   expect(namesIn(dir.path)).toContain('snapshot-1-5.rdb');
 });
 
-it('two logs in one folder are refused, and neither is changed', async () => {
+it('a migration that ends before the snapshot is continued', async () => {
+  using dir = unpack(FORMAT_1, 'directory');
+  migrateSegments(shardOf(dir.path));
+  await expectValues(dir.path, FORMAT_1);
+});
+
+it('the unused log of an interrupted first start is replaced', async () => {
+  using dir = temporaryDirectory();
+  Identity.open(dir.path, { name: 'main' }).close(false);
+  LogFile.create(shardOf(dir.path), LOG_OPTIONS);
+  downgrade(dir.path, 1);
+  await (await open({ dir: dir.path })).close();
+  expect(namesIn(dir.path)).toEqual([`${SEGMENT}.wal`]);
+});
+
+it('a lack of descriptors does not pass for a folder with nothing to migrate', () => {
+  using dir = unpack(FORMAT_1, 'log');
+  using _ = failing('readdirSync', 0, 'EMFILE');
+  expect(() => migrateSegments(dir.path)).toThrow(expect.objectContaining({ code: 'IO' }));
+});
+
+it.each([1, 2, 9])('segment %i of another log is refused, and nothing is renamed', async (sequence) => {
   using dir = unpack(FORMAT_2, 'directory');
-  const earlier = join(shardOf(dir.path), `${SEGMENT}.log`);
+  const earlier = join(shardOf(dir.path), `${String(sequence).padStart(16, '0')}.log`);
   copyFileSync(join(shardOf(dir.path), `${SEGMENT}.wal`), earlier);
   const before = filesOf(shardOf(dir.path));
   await expect(open({ dir: dir.path })).rejects.toMatchObject({
@@ -206,6 +243,31 @@ it('two logs in one folder are refused, and neither is changed', async () => {
 });
 
 describe('holdfast recover', () => {
+  it('--list changes nothing, so it only reads segments with the current suffix', async () => {
+    using first = unpack(FORMAT_1, 'directory');
+    using second = unpack(FORMAT_2, 'directory');
+    const before = [filesOf(first.path), filesOf(second.path)];
+    expect((await run(['recover', first.path, '--list', '1'])).stderr).toContain(
+      'run --list with that release',
+    );
+    expect((await run(['recover', second.path, '--list', '1'])).stdout).toContain(' 0:52 ');
+    expect([filesOf(first.path), filesOf(second.path)]).toEqual(before);
+  });
+
+  it('never starts from a backup of other data that has the name of a snapshot', async () => {
+    using dir = unpack(load('0.1.0'), 'directory');
+    const backup = 'snapshot-20270105-1200.rdb';
+    await using other = await open();
+    await other.save(join(shardOf(dir.path), backup));
+    truncateSync(join(shardOf(dir.path), `${SEGMENT}.wal`), 200);
+    await expect(open({ dir: dir.path })).rejects.toMatchObject({ code: 'CORRUPT' });
+    expect(await run(['recover', dir.path])).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining(backup),
+    });
+    expect(namesIn(dir.path)).toContain(backup);
+  });
+
   it('keeps the snapshot of an earlier format if the log is lost', async () => {
     using dir = unpack(FORMAT_1, 'directory');
     rmSync(join(shardOf(dir.path), `${SEGMENT}.log`));

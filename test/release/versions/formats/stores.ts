@@ -16,7 +16,7 @@ const TABLE = { key: 'table', members: [...'abcdefghijklmnop', 'long'.repeat(20)
 export interface Tokens {
   readonly feedPosition: string;
   readonly scanCursor: string;
-  /** Of `SSCAN` on {@link TABLE}. The recordings before 0.1.0 have neither. */
+  /** Of `SSCAN` on {@link TABLE}. Missing in the recordings before 0.1.0. */
   readonly setCursor?: string;
   readonly scriptSha: string;
   /** `DUMP` payloads in base64, by key. */
