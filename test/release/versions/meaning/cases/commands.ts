@@ -1,0 +1,111 @@
+/** The sections that call each command: from a script, and as a request of its own or in a writing transaction. */
+import { native } from '../../../../../dist/native/addon.js';
+import { type Description, serverCommandOf } from '../../../../../dist/resp-server/reference/catalog.js';
+import { type Argv, CASE, type Request, type Section } from '../replay.ts';
+import { CommandCases } from './arguments.ts';
+import { EXPIRED, SETUP } from './keys.ts';
+import { OBSERVING_READ, probe } from './probes.ts';
+
+const ROWS = new Map(native.commandTable().map((row) => [row.name, row]));
+
+/**
+ * Outside of a script, the replies of these reads describe the process or its hash tables, and may differ between
+ * peers. Only the caller sees them.
+ */
+const LOCAL_REPLIES = /^(memory|object|dump|[hsz]?scan|keys)\b/;
+
+/** A logged script gets the replies of these reads from what the process of its caller has observed. */
+const ASKS_CALLER = /^(pubsub|object)\|/;
+
+const rowOf = (name: string) => ROWS.get(name.replace(/\|.*/, ''));
+
+/** Returns the commands and subcommands that a script can call. A parent only stands for its subcommands. */
+export function scriptCommands(names: readonly string[]): Description[] {
+  return names
+    .filter((name) => !name.startsWith('holdfast.') && !rowOf(name)?.flags.includes('noscript'))
+    .filter((name) => !ROWS.get(name)?.subcommands.length)
+    .map((name) => serverCommandOf(name.toUpperCase()));
+}
+
+/** A request with a wrong arity is not a write, so the newest rules apply to it in every cluster version. */
+function hasArity({ arity }: Description, argv: Argv): boolean {
+  return arity < 0 ? argv.length >= -arity : argv.length === arity;
+}
+
+function sectionsOf(command: Description): Section[] {
+  const cases = new CommandCases(command);
+  const all = cases.all();
+  const section = (way: string, template: Request[], chosen: Argv[]): Section => ({
+    name: `${command.name} ${way}`,
+    setup: SETUP,
+    template,
+    cases: chosen,
+  });
+  if (rowOf(command.name)?.write) {
+    const logged = all.filter((argv) => hasArity(command, argv));
+    return [
+      section('in a script', [probe('write')], all),
+      section('as a request', [[[CASE]], probe('effects')], logged),
+    ];
+  }
+  const inScript = section(
+    'in a script',
+    [ASKS_CALLER.test(command.name) ? OBSERVING_READ : probe('read')],
+    all,
+  );
+  if (LOCAL_REPLIES.test(command.name)) return [inScript];
+  return [inScript, section('in a transaction', [[['DEL', 'missing'], [CASE]]], cases.usual())];
+}
+
+/** Returns the sections that run the first usual case of each command under special conditions. */
+function conditionSections(commands: readonly Description[]): Section[] {
+  const cases = commands
+    .filter(({ name }) => !/^(flush|swapdb|pfselftest)/.test(name))
+    .flatMap((command) => new CommandCases(command).usual().slice(0, 1));
+  const script = ['eval', 'return cmsgpack.pack(redis.pcall(unpack(ARGV)))', '0', CASE];
+  const base = { setup: SETUP, template: [[script]], cases };
+  const permissions = '+* -get -xinfo|stream ~s* Rh* Wl* &b';
+  return [
+    { ...base, name: 'scripts on one of two shards', shards: 2, setup: [] },
+    { ...base, name: 'scripts on a replica', setup: [['HOLDFAST.FOLLOW', '', 'position']] },
+    { ...base, name: 'scripts at the memory limit', isFull: true },
+    { ...base, name: 'scripts at the memory limit, with copies', isFull: true, isPartial: true },
+    {
+      ...base,
+      name: 'scripts of a restricted user',
+      template: [[['HOLDFAST.AS', permissions, '', '', ...script]], probe('effects')],
+    },
+    // The writes of a script remain when it exceeds its step limit, so the cost of a command decides what is stored.
+    {
+      ...base,
+      name: 'steps of commands',
+      template: [probe('repeat_command'), [['GETDEL', 'rounds']], probe('effects')],
+    },
+  ];
+}
+
+/** Each entry uses each expired key once, and then builds it again, so that it has expired in the next entry. */
+function expirySections(commands: readonly Description[]): Section[] {
+  const cases = (chosen: readonly Description[]) => chosen.flatMap((one) => new CommandCases(one).expired());
+  const base = { setup: SETUP, casesPerEntry: EXPIRED.length };
+  const writes = commands.filter(({ name }) => rowOf(name)?.write);
+  return [
+    {
+      ...base,
+      name: 'expired keys in a script',
+      template: [probe('once'), probe('effects')],
+      cases: cases(commands),
+    },
+    {
+      ...base,
+      name: 'expired keys in a request',
+      template: [[[CASE]], probe('effects')],
+      cases: cases(writes),
+    },
+  ];
+}
+
+export function commandSections(names: readonly string[]): Section[] {
+  const commands = scriptCommands(names);
+  return [...commands.flatMap(sectionsOf), ...expirySections(commands), ...conditionSections(commands)];
+}
