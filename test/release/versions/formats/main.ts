@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { ROOT } from '../../../support/markdown.ts';
+import { freezeMeaning } from '../meaning/recording.ts';
 import { breakingChanges } from './json-types.ts';
 import {
   changedReleases,
@@ -38,4 +39,7 @@ saveCurrent(recording);
 console.log(`Recorded. Review the diff of ${GOLDEN}.`);
 if (freezes && version.includes('-'))
   console.log(`${version} is a prerelease, so its formats are not frozen.`);
-else if (freezes) freeze(GOLDEN, version);
+else if (freezes) {
+  freeze(GOLDEN, version);
+  freezeMeaning(version);
+}
