@@ -60,6 +60,12 @@ export const SERVER_REPLIES: readonly Meant[] = [
   },
   {
     servers: ['Valkey'],
+    reason: 'Valkey checks the unit of BITCOUNT before the end',
+    applies: (request, theirs, ours) =>
+      nameOf(request) === 'BITCOUNT' && refuses(theirs, /syntax error/) && refuses(ours, /not an integer/),
+  },
+  {
+    servers: ['Valkey'],
     reason: 'Valkey checks the time of GETEX before the key',
     applies: (request, theirs, ours) =>
       nameOf(request) === 'GETEX' &&
