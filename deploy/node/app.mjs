@@ -2,6 +2,7 @@
 import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { Server } from 'node:net';
 import { open, optionsFromEnv } from 'holdfast';
 
 // HOLDFAST_ variables override these options: HOLDFAST_DIR replaces `dir`.
@@ -24,7 +25,10 @@ const stopping = new Promise((resolve) => {
 await once(server.listen(Number(process.env.PORT ?? 3000), '127.0.0.1'), 'listening');
 
 await stopping;
-await once(server.close(), 'close');
+// server.close() would also reset new connections whose request has not arrived yet. So only stop
+// accepting, and give those a second before idle connections are closed.
+setInterval(() => server.closeIdleConnections(), 1_000).unref();
+await once(Server.prototype.close.call(server), 'close');
 await store.close();
 // The primary (PM2) may have routed one last connection here. Disconnecting lets it pass that
 // connection to another worker. Exiting immediately would leave the client hanging.

@@ -2,6 +2,7 @@
 import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { Server } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Health, open, optionsFromEnv } from 'holdfast';
 import { createApp } from './app.js';
@@ -53,7 +54,10 @@ try {
   health.drain();
   await sleep(Number(DRAIN_SECONDS) * 1_000);
   setTimeout(() => server.closeAllConnections(), REQUESTS_MS).unref();
-  await once(server.close(), 'close');
+  // server.close() would also reset new connections whose request has not arrived yet. So only stop
+  // accepting, and give those a second before idle connections are closed.
+  setInterval(() => server.closeIdleConnections(), 1_000).unref();
+  await once(Server.prototype.close.call(server), 'close');
   // If the other pods have stopped too, an active job would wait for a majority forever.
   await Promise.race([service.close(), untilQuorumIsLost()]);
   // A rollout may stop this pod while another member is down. The cluster then needs this pod's vote for a

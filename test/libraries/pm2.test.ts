@@ -2,8 +2,9 @@
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
+import { connect } from 'node:net';
 import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
+import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { createClient } from 'redis';
@@ -63,6 +64,30 @@ test.runIf(has('curl'))(
       () => visit(port),
       () => guide.run('pm2 reload app'),
     );
+  },
+);
+
+test.each([
+  ['deploy/node/app.mjs', '/', ''],
+  ['examples/service/main.js', '/healthz', 'is ready'],
+])(
+  '%s answers a request that arrives just after it has stopped accepting',
+  async (program, path, whenReady) => {
+    const { guide, port } = await withPm2();
+    const worker = guide.start(`node '${join(ROOT, program)}'`);
+    const isAccepting = () => visit(port, path).then(Boolean, () => false);
+    await expect
+      .poll(async () => (await isAccepting()) && worker.output.includes(whenReady), WAIT)
+      .toBe(true);
+    const socket = connect(port, '127.0.0.1');
+    await once(socket, 'connect');
+    // Connections are accepted in order, so the worker now has the silent one.
+    await visit(port, path);
+    const ended = worker.signal('SIGTERM');
+    await expect.poll(isAccepting, WAIT).toBe(false);
+    socket.write(`GET ${path} HTTP/1.1\r\nHost: app\r\nConnection: close\r\n\r\n`);
+    expect(await text(socket)).toMatch(/^HTTP\/1\.1 200 /);
+    expect(await ended).toBe(0);
   },
 );
 

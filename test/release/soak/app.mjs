@@ -4,6 +4,7 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { createServer } from 'node:http';
+import { Server } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Queue, Worker } from 'bullmq';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
@@ -68,7 +69,9 @@ const servers = [
 ];
 
 await once(process, 'SIGINT');
-await Promise.all(servers.map((server) => once(server.close(), 'close')));
+// As in `deploy/node/app.mjs`: `server.close()` would reset the connections whose request has not arrived yet.
+for (const server of servers) setInterval(() => server.closeIdleConnections(), 1_000).unref();
+await Promise.all(servers.map((server) => once(Server.prototype.close.call(server), 'close')));
 await Promise.all([worker.close(), queue.close()]);
 await store.close();
 if (cluster.worker?.isConnected()) await once(cluster.worker.disconnect(), 'disconnect');
