@@ -143,7 +143,8 @@ async function reload(from: Release, releases: readonly Release[], step: Step): 
       );
       // The reloaded workers have the data from the previous ones, so only a start reads the files.
       await step('stop and start all workers', async () => {
-        await deploy(release, 'pm2 stop app && pm2 start app');
+        await deploy(release, 'pm2 stop app');
+        await deploy(release, 'pm2 start app');
         await untilListening();
       });
     }
