@@ -1,4 +1,5 @@
 /** Deletes the parts of snapshots that will never be completed, for example after a crash (rule B9). */
+import { refuseEarlierLayout } from './earlier-layout.ts';
 import { folders, type ListedTimeline, type Place, partsIn, snapshotsIn } from './layout.ts';
 import { type Objects, unlessDamaged } from './objects.ts';
 
@@ -51,9 +52,10 @@ async function deleteIn({ storage }: Objects, place: Place, beforeMs: number): P
   const running = new Set(parts.filter(({ storedAtMs }) => storedAtMs >= beforeMs).map(({ id }) => id));
   const stopped = parts.filter(({ id }) => !running.has(id));
   if (stopped.length === 0) return;
-  const complete = new Set(
-    snapshotsIn(await storage.list(folders.snapshots(place)), place).map(({ id }) => id),
-  );
+  const listing = await storage.list(folders.snapshots(place));
+  const snapshots = snapshotsIn(listing, place);
+  refuseEarlierLayout(listing, snapshots);
+  const complete = new Set(snapshots.map(({ id }) => id));
   const abandoned = stopped.filter(({ id }) => !complete.has(id));
   if (abandoned.length > 0) await storage.delete(abandoned.map(({ name }) => name));
 }

@@ -9,8 +9,15 @@ const EARLIER_NAME =
 /**
  * Throws `VERSION` if the listing has an object of such a build. If it were ignored, a restore would miss its writes, and
  * retention would delete the parts of its snapshots as abandoned.
+ *
+ * @param snapshots - The shard's readable snapshots in that timeline. If there is one, a release has continued the archive,
+ * and a restore no longer needs the earlier objects.
  */
-export function refuseEarlierLayout(listing: readonly StoredObject[]): void {
+export function refuseEarlierLayout(
+  listing: readonly StoredObject[],
+  snapshots: readonly StoredObject[],
+): void {
+  if (snapshots.length > 0) return;
   const found = listing.find(({ name }) => EARLIER_NAME.test(name));
   if (found === undefined) return;
   const reason = `the archive has backups of a development build that this release cannot read, such as ${found.name}`;

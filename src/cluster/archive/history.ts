@@ -11,6 +11,7 @@
  */
 import type { RestorePoint } from '../../disk/archive-origin.ts';
 import type { EntryId, LogIndex } from '../../raft/types.ts';
+import { refuseEarlierLayout } from './earlier-layout.ts';
 import {
   compareEntryIds,
   folders,
@@ -280,6 +281,7 @@ export class ShardHistory {
             logsByEnd: new Map(),
             logsFrom: undefined,
           };
+    if (timeline !== undefined) refuseEarlierLayout(listing, listed.snapshots);
     this.#listed.set(number, listed);
     return listed;
   }
@@ -344,6 +346,7 @@ export class ShardHistory {
     if (listed.logsFrom !== undefined && compareEntryIds(listed.logsFrom, from) <= 0) return;
     const place = { timeline: listed.timeline.number, shard: this.shard };
     const listing = await this.#objects.storage.list(folders.log(place), names.beforeLog(place, from));
+    refuseEarlierLayout(listing, listed.snapshots);
     listed.logs = logsIn(listing, place);
     listed.logsByEnd = Map.groupBy(listed.logs, ({ end }) => keyOf(end));
     listed.logsFrom = from;

@@ -17,7 +17,6 @@ import { type RestoredStart, restoredEntryId } from '../../disk/archive-origin.t
 import type { BootstrapRecord } from '../../disk/identity.ts';
 import type { HistoryPoint } from '../../disk/log-history.ts';
 import type { EntryId } from '../../raft/types.ts';
-import { refuseEarlierLayout } from './earlier-layout.ts';
 import { ARCHIVE_ID, METADATA_BYTES_MAX, type StoredObject } from './storage/storage.ts';
 
 /** The version of this layout. */
@@ -308,7 +307,6 @@ export function historiesIn(listing: readonly StoredObject[]): number[] {
 
 /** Returns the log objects of one shard in a listing. */
 export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Place): LogObject[] {
-  refuseEarlierLayout(listing);
   return listing.flatMap((object) => {
     const numbers = numbersOf(object, 8);
     const [
@@ -346,7 +344,6 @@ export function logsIn(listing: readonly StoredObject[], { timeline, shard }: Pl
  * {@link PARTS_MAX} are ignored, those with the most parts first.
  */
 export function snapshotsIn(listing: readonly StoredObject[], place: Place): SnapshotObject[] {
-  refuseEarlierLayout(listing);
   const snapshots = listing.flatMap((object) => snapshotOf(object, place) ?? []);
   const accepted = new Set<SnapshotObject>();
   let parts = 0;

@@ -201,9 +201,15 @@ export class Objects {
   }
 
   /** B11: reads `timelines/N`, or else a copy. Resolves to undefined if all are missing; rejects if all are damaged. */
-  findTimeline(number: number): Promise<Timeline | undefined> {
+  async findTimeline(number: number): Promise<Timeline | undefined> {
     const read = (name: string) => this.findJson(name, timelineShape(number));
-    return firstIntact([() => read(names.timeline(number)), () => this.#readAnyRecord(read, number)]);
+    try {
+      return await firstIntact([() => read(names.timeline(number)), () => this.#readAnyRecord(read, number)]);
+    } catch (error) {
+      // The record of a development build has other fields.
+      if (isDamage(error)) refuseEarlierLayout(await this.storage.list(folders.history(number)), []);
+      throw error;
+    }
   }
 
   /** Reads the newest intact record of the timeline `number`, or of any timeline. */
@@ -235,9 +241,8 @@ export class Objects {
     const all = await this.timelines();
     const newest = all.at(-1);
     if (newest === undefined) return undefined;
-    const timeline = await this.timeline(newest.number).catch(async (error) => {
+    const timeline = await this.timeline(newest.number).catch((error) => {
       rethrowBug(error);
-      if (isDamage(error)) refuseEarlierLayout(await this.storage.list(folders.history(newest.number)));
       throw timelineError(error, all.length > 1);
     });
     return { timeline, storedAtMs: newest.beganAtMs };

@@ -139,3 +139,19 @@ describe.each([
     expect(await restored.mget(['k', 'later'])).toEqual(['v', 'v']);
   });
 });
+
+it('an archive that a release has continued with a snapshot still restores', async () => {
+  using archive = new TestArchive();
+  using dir = temporaryDirectory();
+  await using unarchived = await open({ dir: dir.path });
+  await unarchived.set('k', 'v');
+  await unarchived.close();
+  await using store = await archive.open({ dir: dir.path });
+  await archived(store);
+  await store.set('later', 'v');
+  await archived(store);
+  for (const name of archive.names(/\/(log|snapshots)\//))
+    writeFileSync(join(archive.path, name.replace(/-\d+$/, '')), 'of a development build');
+  await using restored = await archive.open({}, { readOnly: true });
+  expect(await restored.mget(['k', 'later'])).toEqual(['v', 'v']);
+});
