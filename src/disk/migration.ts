@@ -1,8 +1,8 @@
 /**
- * Opens the data directories of earlier releases (rule V8). The rest of the store knows only today's names. Each step is one rename,
+ * Opens the data directories of earlier releases (rule V8). The rest of the store knows only today's names. Each step is atomic,
  * so the next start continues a migration that was interrupted.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { linkSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { attempt, rethrowBug } from '../base/bugs.ts';
 import { HoldfastError } from '../base/errors.ts';
@@ -13,7 +13,7 @@ import { fileError, syncDirectory, unlessCorrupt } from './durable-file.ts';
 import type { LogLocation } from './log-content.ts';
 import { LogFile, readWatermark } from './log-file.ts';
 import { NEEDED_FILES, type NeededFile, namePattern } from './needed-files.ts';
-import { describeSnapshot, isSnapshotDraft, type SnapshotFile } from './snapshot-files.ts';
+import { describeSnapshot, isSnapshotDraft, type SnapshotFile, snapshotPath } from './snapshot-files.ts';
 
 const { segment, snapshot } = NEEDED_FILES;
 /** Format 1. */
@@ -105,16 +105,20 @@ export function migrateShard(location: LogLocation): void {
 }
 
 /**
- * Renames the other snapshots of a damaged shard, because `holdfast recover` starts from the newest intact one. The caller
- * must have locked the data directory.
+ * Gives the other snapshots of a damaged shard their current names too, because `holdfast recover` starts from the newest
+ * intact one. These are hard links, because such a file may be somebody's backup, and the store deletes its older
+ * snapshots. The caller must have locked the data directory.
  *
  * @param isOwn - Whether the contents of the file prove that this shard wrote it.
  */
-export async function migrateOtherSnapshots(
+export async function linkOtherSnapshots(
   folder: string,
   isOwn: (file: SnapshotFile) => Promise<boolean>,
 ): Promise<void> {
-  for (const file of earlierSnapshots(folder)) if (await isOwn(file)) rename(folder, basename(file.path));
+  for (const file of earlierSnapshots(folder)) {
+    // Without a link, the file still counts as a copy, and `holdfast recover` stops and names it.
+    if (await isOwn(file)) attempt(() => linkSync(file.path, snapshotPath(folder, file.entryId)));
+  }
 }
 
 /** Returns the files that have the earlier name of a snapshot, unless its current name is taken. */

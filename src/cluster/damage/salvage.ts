@@ -1,5 +1,5 @@
 /** For `holdfast recover`: keeps as much of a shard as its snapshots, its log and the rescue file allow (section 2.17). */
-import { readdirSync } from 'node:fs';
+import { lstatSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { attempt } from '../../base/bugs.ts';
 import { HoldfastError } from '../../base/errors.ts';
@@ -14,10 +14,11 @@ import {
 } from '../../disk/identity.ts';
 import { LogFile, readWatermark } from '../../disk/log-file.ts';
 import { endOf, includes, type LogHistory, withLogTerms } from '../../disk/log-history.ts';
-import { migrateOtherSnapshots } from '../../disk/migration.ts';
+import { linkOtherSnapshots } from '../../disk/migration.ts';
 import { isCopy } from '../../disk/needed-files.ts';
 import { SnapshotFiles, snapshotPath } from '../../disk/snapshot-files.ts';
 import type { LogPosition } from '../../native/addon-disk.ts';
+import { isSameFile } from '../../platform/files.ts';
 import { readBootId } from '../../platform/system.ts';
 import { checkRdb } from '../../rdb/check.ts';
 import { readSalvage, type Salvaged } from './log-salvage.ts';
@@ -67,7 +68,7 @@ export async function readLog({
     return LogFile.read(location, readBootId());
   });
   const isWhole = log && (log.base.index === 0 || (await isIntact(snapshotPath(location.dir, log.base))));
-  if (!isWhole) await migrateOtherSnapshots(location.dir, (file) => isOwnSnapshot(file, location));
+  if (!isWhole) await linkOtherSnapshots(location.dir, (file) => isOwnSnapshot(file, location));
   const kept = saved && (log ?? (await readSalvage(location, closedAt, isIntact)));
   const isCovered = saved && kept && (await includesRescued(dir, shard, kept, saved));
   const isBehind = log && saved && !isCovered;
@@ -91,7 +92,13 @@ export async function readLog({
 
 /** A salvage drops writes, so the operator must first decide about files that may have them. */
 function refuseBesideCopies(shardDir: string): void {
-  const copies = attempt(() => readdirSync(shardDir))?.filter(isCopy) ?? [];
+  const names = attempt(() => readdirSync(shardDir)) ?? [];
+  const statOf = (name: string) => lstatSync(join(shardDir, name));
+  const others = names.filter((name) => !isCopy(name)).map(statOf);
+  // A hard link has nothing that the salvage does not read.
+  const copies = names.filter(
+    (name) => isCopy(name) && !others.some((other) => isSameFile(other, statOf(name))),
+  );
   if (copies.length === 0) return;
   const text = `${shardDir} is damaged or incomplete, but these files in it may have the missing writes: ${copies.join(', ')}`;
   const remedy =

@@ -274,6 +274,8 @@ describe('holdfast recover', () => {
     expect((await run(['recover', dir.path])).stdout).toContain('after entry 34 are missing');
     await using store = await open({ dir: dir.path, on: { optionsDiffer() {} } });
     expect(await store.get('counter')).toBe('2');
+    // Without the log, nothing proves that this file is not a backup.
+    expect(namesIn(dir.path)).toContain(`${SNAPSHOT}.rdb`);
   });
 
   it.each([
