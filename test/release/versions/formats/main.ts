@@ -40,6 +40,7 @@ console.log(`Recorded. Review the diff of ${GOLDEN}.`);
 if (freezes && version.includes('-'))
   console.log(`${version} is a prerelease, so its formats are not frozen.`);
 else if (freezes) {
-  freeze(GOLDEN, version);
+  // Once `freeze` has run, this program refuses to run again for the version, so `freeze` comes last.
   freezeMeaning(version);
+  freeze(GOLDEN, version);
 }

@@ -65,20 +65,19 @@ function record(clusterVersion: number): Recording {
   return { names, sections };
 }
 
-/** Records the newest cluster version of this build as that of `release`, unless an earlier release had it. */
+/**
+ * Records the newest cluster version of this build as that of `release`, unless an earlier release had it. The index is
+ * written last, so a call that has failed can be repeated.
+ */
 export function freezeMeaning(release: string, folder = RELEASED): void {
   const clusterVersion = native.clusterVersions.newest;
   const releases = releasesIn(folder);
   if (releases.some((one) => one.clusterVersion === clusterVersion)) return;
+  const rowsSha256 = checksumOf(join(ROWS, rowsFileOf(clusterVersion)));
   const bytes = brotliCompressSync(JSON.stringify(record(clusterVersion)), {
     params: { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS },
   });
-  writeFileSync(join(folder, fileOf(clusterVersion)), bytes, { flag: 'wx' });
-  releases.push({
-    clusterVersion,
-    release,
-    sha256: hash('sha256', bytes),
-    rowsSha256: checksumOf(join(ROWS, rowsFileOf(clusterVersion))),
-  });
+  releases.push({ clusterVersion, release, sha256: hash('sha256', bytes), rowsSha256 });
+  writeFileSync(join(folder, fileOf(clusterVersion)), bytes);
   writeFileSync(join(folder, INDEX), `${JSON.stringify(releases, null, 2)}\n`);
 }
