@@ -8,6 +8,7 @@ import { ROOT } from '../../../support/markdown.ts';
 import { sectionsFor } from './cases/index.ts';
 import { type Names, namesIn } from './names.ts';
 import { replay, type Section } from './replay.ts';
+import { assertOnlyWrites } from './writes.ts';
 
 export const RELEASED = join(import.meta.dirname, 'released');
 export const ROWS = join(ROOT, 'native/tests/integration/versions');
@@ -58,10 +59,10 @@ export function changedFiles(folder: string, rowsFolder: string): string[] {
 
 function record(clusterVersion: number): Recording {
   const names = namesIn(clusterVersion);
-  const sections = sectionsFor(names).map((section) => ({
-    ...section,
-    outcomes: replay(section, clusterVersion),
-  }));
+  const sections = sectionsFor(names).map((section) => {
+    assertOnlyWrites(section);
+    return { ...section, outcomes: replay(section, clusterVersion) };
+  });
   return { names, sections };
 }
 

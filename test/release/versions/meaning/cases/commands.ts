@@ -1,12 +1,10 @@
 /** The sections that call each command: from a script, and as a request of its own or in a writing transaction. */
-import { native } from '../../../../../dist/native/addon.js';
 import { type Description, serverCommandOf } from '../../../../../dist/resp-server/reference/catalog.js';
 import { type Argv, CASE, type Request, type Section } from '../replay.ts';
+import { hasArity, ROWS } from '../writes.ts';
 import { CommandCases } from './arguments.ts';
 import { EXPIRED, SETUP } from './keys.ts';
 import { OBSERVING_READ, probe } from './probes.ts';
-
-const ROWS = new Map(native.commandTable().map((row) => [row.name, row]));
 
 /**
  * Outside of a script, the replies of these reads describe the process or its hash tables, and may differ between
@@ -27,11 +25,6 @@ export function scriptCommands(names: readonly string[]): Description[] {
     .map((name) => serverCommandOf(name.toUpperCase()));
 }
 
-/** A request with a wrong arity is not a write, so the newest rules apply to it in every cluster version. */
-function hasArity({ arity }: Description, argv: Argv): boolean {
-  return arity < 0 ? argv.length >= -arity : argv.length === arity;
-}
-
 function sectionsOf(command: Description): Section[] {
   const cases = new CommandCases(command);
   const all = cases.all();
@@ -42,6 +35,7 @@ function sectionsOf(command: Description): Section[] {
     cases: chosen,
   });
   if (rowOf(command.name)?.write) {
+    // A request with a wrong arity is not a write, so the newest rules apply to it in every cluster version.
     const logged = all.filter((argv) => hasArity(command, argv));
     return [
       section('in a script', [probe('write')], all),

@@ -100,9 +100,8 @@ const REQUESTS: readonly Argv[] = [
 
 /** Each runs between `WATCH n` and a transaction that depends on this watch, and then within that transaction. */
 const WATCHED: readonly Argv[] = [
-  ...commandsIn('GET n\nINCR n\nDEL n\nLPUSH n a\nDEL n\nSPOP set:large 2\nHOLDFAST.DB 3 INCR n\nGET'),
+  ...commandsIn('INCR n\nDEL n\nLPUSH n a\nDEL n\nSPOP set:large 2\nHOLDFAST.DB 3 INCR n'),
   ['EVAL', 'return math.random(1e9)', '0'],
-  ['EVAL_RO', 'return redis.pcall("INCR", "n").err', '0'],
 ];
 const WATCHING = {
   setup: SETUP,
@@ -125,4 +124,13 @@ export const OTHER_REQUESTS: readonly Section[] = [
   },
   { name: 'transactions', ...WATCHING },
   { name: 'transactions at the memory limit', ...WATCHING, isFull: true },
+  {
+    name: 'reads in a writing transaction',
+    setup: [],
+    template: [[['INCR', 'n'], [CASE]]],
+    cases: [
+      ['GET', 'n'],
+      ['EVAL_RO', 'return redis.pcall("INCR", "n").err', '0'],
+    ],
+  },
 ];
