@@ -41,6 +41,6 @@ if (freezes && version.includes('-'))
   console.log(`${version} is a prerelease, so its formats are not frozen.`);
 else if (freezes) {
   // Once `freeze` has run, this program refuses to run again for the version, so `freeze` comes last.
-  freezeMeaning(version);
+  await freezeMeaning(version);
   freeze(GOLDEN, version);
 }

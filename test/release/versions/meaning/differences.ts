@@ -12,8 +12,8 @@ export interface Difference {
   readonly found: string | undefined;
 }
 
-export function differencesOf(section: RecordedSection, clusterVersion: number): Difference[] {
-  const found = replay(section, clusterVersion);
+export async function differencesOf(section: RecordedSection, clusterVersion: number): Promise<Difference[]> {
+  const found = await replay(section, clusterVersion);
   return section.outcomes.flatMap((outcome, at) =>
     outcome === found[at] ? [] : { section, at, found: found[at] },
   );
@@ -42,6 +42,7 @@ export function reportOf(differences: readonly Difference[], { clusterVersion, r
       `Such a change needs a new cluster version, and entries of version ${clusterVersion} must keep their old behaviour: ` +
       'see "Change a command" in CONTRIBUTING.md.',
     'FCALL runs the request from a script (cases/probes.lua). "$" starts a string, and "#" a hash of the keys after a write.',
+    'A case that starts or stops returning SCRIPT_LIMIT means that a limit or a cost has changed (cases/limits.ts).',
     ...firsts.slice(0, SHOWN_MAX).map(describe),
   ].join('\n\n');
 }

@@ -5,18 +5,18 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { native } from '../../../../dist/native/addon.js';
+import { COMMAND_LIST } from '../../../../dist/resp-server/reference/catalog.js';
 import { ROOT } from '../../../support/markdown.ts';
-import { type Argv, CASE, replay } from './replay.ts';
+import { CASE, replay } from './replay.ts';
 
 export interface Names {
-  /** Such as `get` and `xinfo|stream`. */
+  /** Such as `get` and `xinfo|stream`. Includes server commands such as `config`, which have an error of their own. */
   readonly commands: readonly string[];
   /** Such as `_G.pcall` and `cjson.encode`. Includes constants. */
   readonly lua: readonly string[];
 }
 
 const LIBRARY_SOURCES = join(ROOT, 'native/src/script/library');
-const LIBRARIES = '_G bit cjson cmsgpack coroutine math redis string struct table'.split(' ');
 
 /** The names that Lua 5.1 itself defines. The sources of the sandbox name only those that they add, replace or remove. */
 const STANDARD_NAMES = `
@@ -33,32 +33,39 @@ function luaCandidates(): string[] {
   return [...new Set([...quoted, ...STANDARD_NAMES.trim().split(/\s+/)])];
 }
 
-/** Returns the cases for which a script returns true. */
-function accepted(script: string, cases: readonly Argv[], version: number): Argv[] {
-  const template = [[['EVAL', script, '0', CASE]]];
-  const outcomes = replay({ name: 'names', setup: [], template, cases }, version);
-  return cases.filter((_, at) => outcomes[at] === ':1');
+/** Returns the commands and subcommands of the native table, and those that only the RESP server has. */
+function commandCandidates(): string[] {
+  const rows = native
+    .commandTable()
+    .flatMap(({ name, subcommands }) => [name, ...subcommands.map((row) => `${name}|${row.name}`)]);
+  const documented = COMMAND_LIST.flatMap((one) => (rows.includes(one.name) ? one.subcommands : one));
+  return [...new Set([...rows, ...documented.map(({ name }) => name)])];
 }
 
-const HAS_FIELD = 'return rawget(_G[ARGV[1]], ARGV[2]) ~= nil';
+/** Returns the names for which a script returns true, sorted. A subcommand arrives as two arguments. */
+async function accepted(script: string, names: readonly string[], version: number): Promise<string[]> {
+  const template = [[['EVAL', script, '0', CASE]]];
+  const cases = names.map((name) => name.split('|'));
+  const outcomes = await replay({ name: 'names', setup: [], template, cases }, version);
+  return names.filter((_, at) => outcomes[at] === ':1').sort();
+}
+
+const IS_TABLE = "return type(rawget(_G, ARGV[1])) == 'table'";
+const HAS_FIELD = `
+  local library, field = ARGV[1]:match('(.*)%.(.*)')
+  return rawget(_G[library], field) ~= nil`;
 const IS_COMMAND = `
   local reply = redis.pcall(unpack(ARGV))
   local text = type(reply) == 'table' and reply.err or ''
   return not (text:find('Unknown Redis command') or text:find('unknown subcommand'))`;
 
 /** Returns the names of this build that a logged script finds under a cluster version. */
-export function namesIn(version: number): Names {
-  const rows = native
-    .commandTable()
-    .flatMap(({ name, subcommands }) => [[name], ...subcommands.map((row) => [name, row.name])]);
+export async function namesIn(version: number): Promise<Names> {
   const candidates = luaCandidates();
-  const fields = LIBRARIES.flatMap((library) => candidates.map((name) => [library, name]));
+  const libraries = await accepted(IS_TABLE, candidates, version);
+  const fields = libraries.flatMap((library) => candidates.map((name) => `${library}.${name}`));
   return {
-    commands: accepted(IS_COMMAND, rows, version)
-      .map((words) => words.join('|'))
-      .sort(),
-    lua: accepted(HAS_FIELD, fields, version)
-      .map((words) => words.join('.'))
-      .sort(),
+    commands: await accepted(IS_COMMAND, commandCandidates(), version),
+    lua: await accepted(HAS_FIELD, fields, version),
   };
 }

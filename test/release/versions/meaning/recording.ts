@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import { native } from '../../../../dist/native/addon.js';
+import { checkLimits } from '../../../../dist/native/collection-limits.js';
 import { ROOT } from '../../../support/markdown.ts';
 import { sectionsFor } from './cases/index.ts';
 import { type Names, namesIn } from './names.ts';
@@ -19,9 +20,12 @@ export interface RecordedSection extends Section {
   readonly outcomes: readonly string[];
 }
 
+type Settings = Readonly<Record<string, string>>;
+
 /** Contains every request and script that a replay needs, so a later change in `cases/` does not affect it. */
 export interface Recording {
   readonly names: Names;
+  readonly defaults: Settings;
   readonly sections: readonly RecordedSection[];
 }
 
@@ -57,25 +61,36 @@ export function changedFiles(folder: string, rowsFolder: string): string[] {
   return [...paths].filter((path) => !existsSync(path) || checksumOf(path) !== checksums.get(path));
 }
 
-function record(clusterVersion: number): Recording {
-  const names = namesIn(clusterVersion);
-  const sections = sectionsFor(names).map((section) => {
+/**
+ * Returns a store's default settings that a replay depends on. The leader logs what `maxmemory` decides, and no script can see a
+ * keyspace notification.
+ */
+export function defaultSettings(): Settings {
+  const machine = native.machineCreate(undefined, undefined, checkLimits());
+  const settings = native.settings(machine);
+  native.machineClose(machine);
+  return Object.fromEntries(settings.filter(([name]) => !/^(maxmemory|notify)/.test(name)));
+}
+
+async function record(clusterVersion: number): Promise<Recording> {
+  const names = await namesIn(clusterVersion);
+  const sections = await Array.fromAsync(await sectionsFor(names, clusterVersion), async (section) => {
     assertOnlyWrites(section);
-    return { ...section, outcomes: replay(section, clusterVersion) };
+    return { ...section, outcomes: await replay(section, clusterVersion) };
   });
-  return { names, sections };
+  return { names, defaults: defaultSettings(), sections };
 }
 
 /**
  * Records the newest cluster version of this build as that of `release`, unless an earlier release had it. The index is
  * written last, so a call that has failed can be repeated.
  */
-export function freezeMeaning(release: string, folder = RELEASED): void {
+export async function freezeMeaning(release: string, folder = RELEASED): Promise<void> {
   const clusterVersion = native.clusterVersions.newest;
   const releases = releasesIn(folder);
   if (releases.some((one) => one.clusterVersion === clusterVersion)) return;
   const rowsSha256 = checksumOf(join(ROWS, rowsFileOf(clusterVersion)));
-  const bytes = brotliCompressSync(JSON.stringify(record(clusterVersion)), {
+  const bytes = brotliCompressSync(JSON.stringify(await record(clusterVersion)), {
     params: { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS },
   });
   releases.push({ clusterVersion, release, sha256: hash('sha256', bytes), rowsSha256 });

@@ -5,6 +5,7 @@ import { decodeOutcome, RequestWriter } from '../../../../dist/cluster/entry-pay
 import { native } from '../../../../dist/native/addon.js';
 import { splitArray } from '../../../../dist/resp/codec/reply.js';
 import { encodeBatch, encodeControl, encodePayload } from '../../../support/payloads.ts';
+import { loadSnapshot, saveSnapshot } from './snapshot.ts';
 
 /** The words of a command. Each character is one byte. */
 export type Argv = readonly string[];
@@ -14,11 +15,16 @@ export type Request = readonly Argv[];
 /** In a template, this word stands for the words of the case. */
 export const CASE = '...';
 
+/** Stands for `text` followed by spaces, with `bytes` bytes in all, which would be too long for a recording. */
+export const padded = (text: string, bytes: number): string => `${text}<padded to ${bytes}>`;
+
 /** The cases that run on one new state machine, in order. */
 export interface Section {
   readonly name: string;
   /** The commands of the first entry. */
   readonly setup: readonly Argv[];
+  /** The result of `snapshotAfter(setup)`. If present, it is loaded instead of running `setup`. */
+  readonly snapshot?: string;
   /** The requests that each case turns into. */
   readonly template: readonly Request[];
   readonly cases: readonly Argv[];
@@ -46,8 +52,13 @@ const KEPT_LENGTH = 48;
 
 const WAIT_MS = 60_000;
 
-const bytesOf = (argv: Argv) =>
-  argv.map((word) => (/[\x80-\xff]/.test(word) ? Buffer.from(word, 'latin1') : word));
+function bytesOf(argv: Argv): (string | Buffer)[] {
+  return argv.map((word) => {
+    const padding = /<padded to (\d+)>$/.exec(word);
+    if (padding) return Buffer.from(word.slice(0, padding.index).padEnd(Number(padding[1])), 'latin1');
+    return /[\x80-\xff]/.test(word) ? Buffer.from(word, 'latin1') : word;
+  });
+}
 
 function encodeRequests(requests: readonly Request[]): Uint8Array {
   const writer = new RequestWriter();
@@ -74,11 +85,32 @@ class Log implements Disposable {
   #index = 0;
   #seq = 1;
 
-  constructor(version: number, { shards = 1, isPartial = false }: Section) {
+  constructor(version: number, { shards = 1, isPartial = false }: Pick<Section, 'shards' | 'isPartial'>) {
     this.#version = version;
     native.machineHashBy(this.#machine, HASH_SECRET);
     native.machineSetShard(this.#machine, 0, shards);
     if (isPartial) native.machineDivideLimit(this.#machine, 1);
+  }
+
+  /** Opens the session and runs `setup`, as the first entry. */
+  start(setup: readonly Argv[]): void {
+    const opening = ['HOLDFAST.SESSION', 'OPEN', String(SESSION), '0'];
+    const replies = this.apply(
+      setup.map((argv) => [argv]),
+      [opening],
+    );
+    const failure = replies.map(String).find((reply) => reply.startsWith('-'));
+    assert(failure === undefined, `the setup fails in cluster version ${this.#version}: ${failure}`);
+  }
+
+  /** Continues from a snapshot that was taken after `start(setup)`. */
+  async resume(setup: readonly Argv[], snapshot: string): Promise<void> {
+    await loadSnapshot(this.#machine, ++this.#index, snapshot);
+    this.#seq += setup.length;
+  }
+
+  save(): Promise<string> {
+    return saveSnapshot(this.#machine, this.#index);
   }
 
   /** Applies one entry, and returns the reply of each request. */
@@ -132,20 +164,19 @@ export function requestsOf({ template }: Section, words: Argv): Request[] {
   );
 }
 
+/** Returns a snapshot of the state that `setup` builds, in base64. */
+export async function snapshotAfter(setup: readonly Argv[], version: number): Promise<string> {
+  using log = new Log(version, {});
+  log.start(setup);
+  return await log.save();
+}
+
 /** Runs a section under a cluster version. Returns the outcome of each case: the replies to its requests. */
-export function replay(section: Section, version: number): string[] {
-  const { setup, template, cases, casesPerEntry = cases.length, controls = [] } = section;
+export async function replay(section: Section, version: number): Promise<string[]> {
+  const { setup, snapshot, template, cases, casesPerEntry = cases.length, controls = [] } = section;
   using log = new Log(version, section);
-  const opening = ['HOLDFAST.SESSION', 'OPEN', String(SESSION), '0'];
-  const prepared = log.apply(
-    setup.map((argv) => [argv]),
-    [opening],
-  );
-  const failure = prepared.map(String).find((reply) => reply.startsWith('-'));
-  assert(
-    failure === undefined,
-    `the setup of "${section.name}" fails in cluster version ${version}: ${failure}`,
-  );
+  if (snapshot === undefined) log.start(setup);
+  else await log.resume(setup, snapshot);
   const outcomes: string[] = [];
   for (let first = 0; first < cases.length; first += casesPerEntry) {
     const requests = cases.slice(first, first + casesPerEntry).flatMap((words) => requestsOf(section, words));

@@ -26,5 +26,9 @@ function isWrite(request: Request): boolean {
 
 export function assertOnlyWrites(section: Section): void {
   const others = section.cases.flatMap((words) => requestsOf(section, words)).filter((one) => !isWrite(one));
-  assert.deepEqual(others, [], `"${section.name}" must run these requests in a script or a writing transaction`);
+  assert.deepEqual(
+    others,
+    [],
+    `"${section.name}" must run these requests in a script or a writing transaction`,
+  );
 }

@@ -1,9 +1,9 @@
 /** The sections that call each command: from a script, and as a request of its own or in a writing transaction. */
 import { type Description, serverCommandOf } from '../../../../../dist/resp-server/reference/catalog.js';
-import { type Argv, CASE, type Request, type Section } from '../replay.ts';
+import { type Argv, CASE, type Request, type Section, snapshotAfter } from '../replay.ts';
 import { hasArity, ROWS } from '../writes.ts';
 import { CommandCases } from './arguments.ts';
-import { EXPIRED, SETUP } from './keys.ts';
+import { EXPIRED, KEYS, LOAD_PROBES, SETUP } from './keys.ts';
 import { OBSERVING_READ, probe } from './probes.ts';
 
 /**
@@ -15,11 +15,23 @@ const LOCAL_REPLIES = /^(memory|object|dump|[hsz]?scan|keys)\b/;
 /** A logged script gets the replies of these reads from what the process of its caller has observed. */
 const ASKS_CALLER = /^(pubsub|object)\|/;
 
+/**
+ * Leaves out the commands that would remove the keys of the later cases in a section, and `PFSELFTEST`, which takes seconds
+ * each time in a debug build.
+ */
+export const isRepeatable = ({ name }: Description): boolean => !/^(flush|swapdb|pfselftest)/.test(name);
+
 const rowOf = (name: string) => ROWS.get(name.replace(/\|.*/, ''));
+
+function hasRow(name: string): boolean {
+  const [, subcommand] = name.split('|');
+  return ROWS.has(name) || (rowOf(name)?.subcommands.some((row) => row.name === subcommand) ?? false);
+}
 
 /** Returns the commands and subcommands that a script can call. A parent only stands for its subcommands. */
 export function scriptCommands(names: readonly string[]): Description[] {
   return names
+    .filter(hasRow)
     .filter((name) => !name.startsWith('holdfast.') && !rowOf(name)?.flags.includes('noscript'))
     .filter((name) => !ROWS.get(name)?.subcommands.length)
     .map((name) => serverCommandOf(name.toUpperCase()));
@@ -54,7 +66,7 @@ function sectionsOf(command: Description): Section[] {
 /** Returns the sections that run the first usual case of each command under special conditions. */
 function conditionSections(commands: readonly Description[]): Section[] {
   const cases = commands
-    .filter(({ name }) => !/^(flush|swapdb|pfselftest)/.test(name))
+    .filter(isRepeatable)
     .flatMap((command) => new CommandCases(command).usual().slice(0, 1));
   const script = ['eval', 'return cmsgpack.pack(redis.pcall(unpack(ARGV)))', '0', CASE];
   const base = { setup: SETUP, template: [[script]], cases };
@@ -68,12 +80,6 @@ function conditionSections(commands: readonly Description[]): Section[] {
       ...base,
       name: 'scripts of a restricted user',
       template: [[['HOLDFAST.AS', permissions, '', '', ...script]], probe('effects')],
-    },
-    // The writes of a script remain when it exceeds its step limit, so the cost of a command decides what is stored.
-    {
-      ...base,
-      name: 'steps of commands',
-      template: [probe('repeat_command'), [['GETDEL', 'rounds']], probe('effects')],
     },
   ];
 }
@@ -99,7 +105,28 @@ function expirySections(commands: readonly Description[]): Section[] {
   ];
 }
 
-export function commandSections(names: readonly string[]): Section[] {
-  const commands = scriptCommands(names);
+export function commandSections(commands: readonly Description[]): Section[] {
   return [...commands.flatMap(sectionsOf), ...expirySections(commands), ...conditionSections(commands)];
+}
+
+/** A script can catch the error for a command that only the RESP server has. */
+export function serverCommandSection(names: readonly string[]): Section {
+  const cases = names.filter((name) => !hasRow(name)).map((name) => name.split('|'));
+  return { name: 'server commands in a script', setup: [LOAD_PROBES], template: [probe('once')], cases };
+}
+
+/** A replay usually starts from a snapshot of an older release, so loading must preserve orders and encodings. */
+export async function snapshotSection(commands: readonly Description[], version: number): Promise<Section> {
+  const reads = commands.filter((command) => isRepeatable(command) && !rowOf(command.name)?.write);
+  const inspections = [['DUMP'], ['PTTL'], ['OBJECT', 'ENCODING'], ['MEMORY', 'USAGE']];
+  return {
+    name: 'reads after loading a snapshot',
+    setup: SETUP,
+    snapshot: await snapshotAfter(SETUP, version),
+    template: [OBSERVING_READ],
+    cases: [
+      ...reads.flatMap((command) => new CommandCases(command).usual()),
+      ...[...KEYS, ...EXPIRED].flatMap((key) => inspections.map((words) => [...words, key])),
+    ],
+  };
 }

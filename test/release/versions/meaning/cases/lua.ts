@@ -73,22 +73,6 @@ const SPECIAL_ARGUMENTS: Readonly<Record<string, readonly Argv[]>> = {
   'struct.unpack': product(LAYOUTS, list(String.raw`"" "\255\254a\0\1\2\3\200"`)),
 };
 
-/** Calls with valid arguments, whose cost in steps is recorded. */
-const WORKLOADS = [
-  '',
-  'local n = 0 for i = 1, 10 do n = n + i % 3 end',
-  'local t = {} for i = 1, 20 do t[i] = { i } t["k" .. i] = i end for _ in pairs(t) do end',
-  'local t = { 5, 3, 4, 1, 2 } table.sort(t) table.insert(t, 1, 0) table.remove(t, 1) return table.concat(t), unpack(t)',
-  'return tostring(1 / 3), tonumber("1e3"), ("%5.2f %s"):format(1, "a"), math.pow(2, 0.5), math.random(5)',
-  'local s = ("ab"):rep(50) return s:upper(), s:reverse(), s:sub(2), s:byte(1, 9), s:find("b+c"), s:gsub("a", "%0x")',
-  'for _ in ("a b c"):gmatch("%a") do end',
-  'return cjson.decode(cjson.encode{ 1, "a", { b = 0.5 } })',
-  'return cmsgpack.unpack(cmsgpack.pack{ 1, "a", { b = 0.5 } })',
-  'return struct.unpack(">Is", struct.pack(">Is", 1, "a")), bit.tohex(bit.bxor(1, 2))',
-  'return redis.sha1hex("abc"), redis.status_reply("a"), redis.call("INFO", "server")',
-  'return pcall(error, "a"), loadstring("return 1")(), coroutine.wrap(function() coroutine.yield() end)()',
-];
-
 /** Returns the lines of a file that are not comments. */
 const scriptsIn = (path: string): Argv[] => product(readFileSync(path, 'latin1').match(/^[^-\n].*/gm) ?? []);
 
@@ -118,11 +102,5 @@ export function luaSections(names: readonly string[]): Section[] {
     },
     { ...base, name: 'values and errors within a script', template: [probe('evaluate')] },
     { ...base, name: 'replies of scripts', template: [[['EVAL', CASE, '1', 'key', 'argument']]] },
-    {
-      ...base,
-      name: 'steps of Lua code',
-      template: [probe('repeat_code'), [['GETDEL', 'rounds']]],
-      cases: product(WORKLOADS),
-    },
   ];
 }

@@ -109,23 +109,41 @@ redis.register_function('evaluate', function(_, argv)
   return chunk and show_all(pcall(chunk)) or message
 end)
 
--- Repeats `work` until the step limit stops the script, and counts the rounds in the key `rounds`. The limit is 100
--- million steps after a write. `acl_check_cmd` quickly uses up all but about `spare_steps`, because it costs a step
--- for each byte.
-local function exhaust(work, spare_steps)
-  redis.call('SET', 'rounds', 0)
-  local filler = string.rep('x', 249090 - spare_steps / 400)
-  for _ = 1, 400 do redis.acl_check_cmd('ECHO', filler) end
-  while true do
-    work()
-    redis.call('INCR', 'rounds')
-  end
+-- Uses up about `steps` steps in little time: `format` is charged a step for each byte of an argument that it never reads.
+local function spend(steps)
+  local filler = ('x'):rep(50000)
+  for _ = 1, steps / #filler do (''):format(filler) end
+  return (''):format(filler:sub(1, steps % #filler))
 end
 
-redis.register_function('repeat_command', function(_, argv)
-  exhaust(function() redis.pcall(unpack(argv)) end, 60000)
+-- Returns a table that holds about `kib` KiB of memory.
+local function ballast(kib)
+  local block, blocks = ('x'):rep(64 * 1024), {}
+  for at = 1, kib / 64 do blocks[at] = at .. block end
+  blocks[0] = block:sub(1, kib % 64 * 1024)
+  return blocks
+end
+
+-- The next three functions serve `limits.ts`, which searches for the greatest `argv[1]` with which they finish.
+
+-- Runs the commands in the JSON array `argv[2]`, and then spends the steps. With `argv[3]`, it undoes each write.
+redis.register_function('steps_of_commands', function(_, argv)
+  redis.call('DEL', 'missing')
+  for _, command in ipairs(cjson.decode(argv[2])) do
+    redis.pcall(unpack(command))
+    if argv[3] then restore(command) end
+  end
+  return spend(tonumber(argv[1]))
 end)
 
-redis.register_function('repeat_code', function(_, argv)
-  exhaust(loadstring(argv[1], 'case'), 1000000)
+-- Instructions are charged 128 at a time, so the code runs that often.
+redis.register_function('steps_of_code', function(_, argv)
+  local work = loadstring(argv[2], 'case')
+  for _ = 1, 128 do work() end
+  return spend(tonumber(argv[1]))
+end)
+
+-- The code `argv[2]` calls `...` to allocate the ballast, so it decides what else is in memory at the peak.
+redis.register_function('memory_of_code', function(_, argv)
+  return loadstring(argv[2], 'case')(function() return ballast(tonumber(argv[1])) end)
 end)

@@ -1,10 +1,10 @@
 /** Handwritten commands for scripts, which reach what the cases derived from a command's syntax do not. */
-import { type Argv, CASE, type Section } from '../replay.ts';
+import { CASE, type Section } from '../replay.ts';
 import { commandsIn, LOAD_PROBES, many, SETUP } from './keys.ts';
 import { OBSERVING_READ, probe } from './probes.ts';
 
 /** Requests that need several arguments to agree, or to conflict. */
-const COMBINATIONS = commandsIn(`
+export const COMBINATIONS = commandsIn(`
   ZRANGE zset:large (1 +inf BYSCORE LIMIT 1 3 WITHSCORES
   ZRANGE zset:large +inf (1 BYSCORE REV LIMIT 1 -1
   ZRANGE zset:lex + (a BYLEX REV LIMIT 1 2
@@ -106,12 +106,15 @@ const COLLECTION_READS = `
   LINSERT @ AFTER ${'x'.repeat(64)} y
   DUMP @`;
 
-function largeCollections(): Argv[] {
-  const builds = COLLECTIONS.flatMap(([build, ...counts]) => counts.map(build));
-  return builds.flatMap((build) => commandsIn(`DEL @\n${build}${COLLECTION_READS}`.replaceAll('@', 'large')));
-}
+/** For each large collection, the commands that build it and use it. */
+export const LARGE_COLLECTIONS = COLLECTIONS.flatMap(([build, ...counts]) => counts.map(build)).map((build) =>
+  commandsIn(`DEL @\n${build}${COLLECTION_READS}`.replaceAll('@', 'large')),
+);
 
-/** Repeats a write until the room of its entry is used up (rule D4). `#` stands for the number of the round. */
+/**
+ * Repeats a write until it fails with OOM, because the entry has added as many bytes as `HOLDFAST.ROOM` allows (rule D4).
+ * `#` stands for the number of the round.
+ */
 const FILL = `redis.call('DEL', 'full')
   for round = 1, 1000 do
     local argv = {}
@@ -138,15 +141,20 @@ const GROWING = commandsIn(`
 export const SCENARIOS: readonly Section[] = [
   { name: 'combined options', setup: SETUP, template: [probe('write')], cases: COMBINATIONS },
   { name: 'earlier writes', setup: SETUP, template: [probe('once')], cases: HISTORY },
-  { name: 'large collections', setup: [LOAD_PROBES], template: [probe('once')], cases: largeCollections() },
   {
-    name: 'facts of the caller',
+    name: 'large collections',
+    setup: [LOAD_PROBES],
+    template: [probe('once')],
+    cases: LARGE_COLLECTIONS.flat(),
+  },
+  {
+    name: 'subscribers and INFO of the calling process',
     setup: SETUP,
     template: [OBSERVING_READ],
     cases: commandsIn('PUBLISH a b\nPUBLISH ab b\nPUBLISH b b\nSPUBLISH a b\nINFO memory\nINFO'),
   },
   {
-    name: 'the room of an entry',
+    name: 'writes until an entry exceeds maxmemory',
     setup: SETUP,
     template: [[['EVAL', FILL, '0', CASE]]],
     cases: GROWING,

@@ -59,6 +59,13 @@ local c = coroutine.create(function(a) error(coroutine.yield(a)) end) return { c
 return coroutine.wrap(function() return pcall(coroutine.yield, 1) end)()
 local depth = 0 local function f() depth = depth + 1 pcall(f) end f() return depth
 local t = {} for n = 1, 9000 do t[n] = n end return pcall(unpack, t)
+-- The least depth or size that a function refuses
+for n = 1, 300 do local ok, e = pcall(string.find, ('a'):rep(n), ('a?'):rep(n)) if not ok then return { n, e } end end
+for n = 1, 300 do local ok, e = pcall(string.find, '', ('()'):rep(n)) if not ok then return { n, e } end end
+for n = 990, 1010 do local ok, e = pcall(cjson.decode, ('['):rep(n) .. (']'):rep(n)) if not ok then return { n, e } end end
+local t = {} for n = 1, 1010 do t = { t } if n > 990 and not pcall(cjson.encode, t) then return n end end
+for n = 990, 1010 do local ok, e = pcall(cmsgpack.unpack, ('\145'):rep(n) .. '\1') if not ok then return { n, e } end end
+for n = 1, 300 do local ok, e = loadstring('return ' .. ('('):rep(n) .. '1' .. (')'):rep(n), 'x') if not ok then return { n, e } end end
 -- Replies of the script
 return { { big_number = '123' }, { verbatim_string = { format = 'txt', string = 'a' } }, { double = 0/0 }, { ok = 1 }, 1e300, -1e300 }
 redis.setresp(3) return { redis.call('HGETALL', 'hash'), redis.call('ZSCORE', 'zset', 'foo'), redis.call('SMEMBERS', 'set') }
