@@ -6,14 +6,14 @@ import { PROJECT, ROOT, read, SITE_URL } from './project.mjs';
 const LINK = /(!?)\[([^\]]+)\]\((?!\w+:)([^)#\s]+)([^)]*)\)/g;
 
 /**
- * Returns `text` as it must read once the current version is on npm. Each note about npm, and each step that builds the
- * tarball, has to be a line of its own.
+ * Returns `text` as it must read once the current version is on npm. Each note about npm, and each step that builds from
+ * source, has to be a line of its own.
  */
 export function asPublished(text) {
   return text
     .replace(/(?<=\]\()docs\/README\.md(?=\))/g, (contents) => SITE_URL ?? contents)
     .replace(
-      /^(holdfast is not on npm yet|First \[?build the tarball).*/gm,
+      /^(holdfast is not on npm yet|First \[?build the tarball|Use the URL of holdfast's repository).*/gm,
       'holdfast comes with a prebuilt addon, so it needs no compiler.',
     )
     .replace(/(?<=install )git\+\S+/g, 'holdfast')

@@ -162,5 +162,6 @@ export function refuseUnreadableStore(dir: string): void {
   const save = "Open it with the build that wrote it, and call store.save('dump.rdb', { version: 12 })";
   const restore =
     'Then run `holdfast rdb restore dump.rdb --dir NEW_DIR` with this release, or for peers `holdfast recover NEW_DIR --rdb dump.rdb --name a --peers a=HOST:PORT,b=...`';
-  throw new HoldfastError('VERSION', `${reason}. ${save}. ${restore}`);
+  const options = 'Add --shards and --limits if the application sets these options';
+  throw new HoldfastError('VERSION', `${reason}. ${save}. ${restore}. ${options}`);
 }
