@@ -1,5 +1,5 @@
 /** Deletes the parts of snapshots that will never be completed, for example after a crash (rule B9). */
-import { refuseEarlierLayout } from './earlier-layout.ts';
+import { isEarlierObject } from './earlier-layout.ts';
 import { folders, type ListedTimeline, type Place, partsIn, snapshotsIn } from './layout.ts';
 import { type Objects, unlessDamaged } from './objects.ts';
 
@@ -53,9 +53,9 @@ async function deleteIn({ storage }: Objects, place: Place, beforeMs: number): P
   const stopped = parts.filter(({ id }) => !running.has(id));
   if (stopped.length === 0) return;
   const listing = await storage.list(folders.snapshots(place));
-  const snapshots = snapshotsIn(listing, place);
-  refuseEarlierLayout(listing, snapshots);
-  const complete = new Set(snapshots.map(({ id }) => id));
+  // The parts of a snapshot whose name this release cannot parse would look abandoned (rule V8).
+  if (listing.some(isEarlierObject)) return;
+  const complete = new Set(snapshotsIn(listing, place).map(({ id }) => id));
   const abandoned = stopped.filter(({ id }) => !complete.has(id));
   if (abandoned.length > 0) await storage.delete(abandoned.map(({ name }) => name));
 }

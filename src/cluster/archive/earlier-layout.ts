@@ -6,19 +6,12 @@ import type { StoredObject } from './storage/storage.ts';
 const EARLIER_NAME =
   /^history\/\d{8}\/(status\/\d{16}|shard-\d+\/(log|snapshots)\/\d{16}-\d{16}(-\d+){4,5})$/;
 
-/**
- * Throws `VERSION` if the listing has an object of such a build. If it were ignored, a restore would miss its writes, and
- * retention would delete the parts of its snapshots as abandoned.
- *
- * @param snapshots - The shard's readable snapshots in that timeline. If there is one, a release has continued the archive,
- * and a restore no longer needs the earlier objects.
- */
-export function refuseEarlierLayout(
-  listing: readonly StoredObject[],
-  snapshots: readonly StoredObject[],
-): void {
-  if (snapshots.length > 0) return;
-  const found = listing.find(({ name }) => EARLIER_NAME.test(name));
+/** Whether such a build has stored `object`. */
+export const isEarlierObject = ({ name }: StoredObject): boolean => EARLIER_NAME.test(name);
+
+/** Throws `VERSION` if the listing has an object of such a build. If it were ignored, a restore would miss its writes. */
+export function refuseEarlierLayout(listing: readonly StoredObject[]): void {
+  const found = listing.find(isEarlierObject);
   if (found === undefined) return;
   const reason = `the archive has backups of a development build that this release cannot read, such as ${found.name}`;
   const remedy =

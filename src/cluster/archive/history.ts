@@ -11,7 +11,7 @@
  */
 import type { RestorePoint } from '../../disk/archive-origin.ts';
 import type { EntryId, LogIndex } from '../../raft/types.ts';
-import { refuseEarlierLayout } from './earlier-layout.ts';
+import { isEarlierObject, refuseEarlierLayout } from './earlier-layout.ts';
 import {
   compareEntryIds,
   folders,
@@ -26,6 +26,7 @@ import {
   type Timeline,
 } from './layout.ts';
 import { type Objects, unlessDamaged } from './objects.ts';
+import type { StoredObject } from './storage/storage.ts';
 
 /** One step of a restore: start empty, load a snapshot, replay a log object, or switch to the next cluster's log. */
 export type Step =
@@ -67,6 +68,8 @@ interface Listed {
   readonly timeline: Pick<Timeline, 'number' | 'start' | 'logId'>;
   /** Sorted by `end`. */
   readonly snapshots: readonly SnapshotObject[];
+  /** Those of a development build, which this release cannot read. */
+  readonly earlierSnapshots: readonly StoredObject[];
   /** The log objects that end at `logsFrom` or later, sorted by `end`. `logsByEnd` indexes the same objects. */
   logs: readonly LogObject[];
   logsByEnd: ReadonlyMap<string, readonly LogObject[]>;
@@ -81,7 +84,14 @@ interface Listed {
  */
 function deadEnd(number: number): Listed {
   const timeline = { number, start: 'snapshots', logId: '' } as const;
-  return { timeline, snapshots: [], logs: [], logsByEnd: new Map(), logsFrom: NO_ENTRY };
+  return {
+    timeline,
+    snapshots: [],
+    earlierSnapshots: [],
+    logs: [],
+    logsByEnd: new Map(),
+    logsFrom: NO_ENTRY,
+  };
 }
 
 /** The archived history of one shard. Listings are cached, so objects that arrive later are not seen. */
@@ -277,11 +287,11 @@ export class ShardHistory {
         : {
             timeline,
             snapshots: snapshotsIn(listing, place),
+            earlierSnapshots: listing.filter(isEarlierObject),
             logs: [],
             logsByEnd: new Map(),
             logsFrom: undefined,
           };
-    if (timeline !== undefined) refuseEarlierLayout(listing, listed.snapshots);
     this.#listed.set(number, listed);
     return listed;
   }
@@ -346,8 +356,13 @@ export class ShardHistory {
     if (listed.logsFrom !== undefined && compareEntryIds(listed.logsFrom, from) <= 0) return;
     const place = { timeline: listed.timeline.number, shard: this.shard };
     const listing = await this.#objects.storage.list(folders.log(place), names.beforeLog(place, from));
-    refuseEarlierLayout(listing, listed.snapshots);
-    listed.logs = logsIn(listing, place);
+    const logs = logsIn(listing, place);
+    // V8: the objects of a development build are only ignored if a restore has somewhere else to start.
+    const start = startOf(listed.timeline, this.shard);
+    const isFirst = (log: LogObject) => start !== undefined && compareEntryIds(log.from, start) === 0;
+    if (listed.snapshots.length === 0 && !logs.some(isFirst))
+      refuseEarlierLayout([...listed.earlierSnapshots, ...listing]);
+    listed.logs = logs;
     listed.logsByEnd = Map.groupBy(listed.logs, ({ end }) => keyOf(end));
     listed.logsFrom = from;
   }

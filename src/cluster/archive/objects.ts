@@ -207,7 +207,7 @@ export class Objects {
       return await firstIntact([() => read(names.timeline(number)), () => this.#readAnyRecord(read, number)]);
     } catch (error) {
       // The record of a development build has other fields.
-      if (isDamage(error)) refuseEarlierLayout(await this.storage.list(folders.history(number)), []);
+      if (isDamage(error)) refuseEarlierLayout(await this.storage.list(folders.history(number)));
       throw error;
     }
   }

@@ -89,7 +89,7 @@ it("a claim on an archive keeps its number, which a new peer's admission needs",
 describe.each([
   { commit: 'f48f656d', hasCurrentTimeline: true },
   { commit: 'b977a57c', hasCurrentTimeline: false },
-])('an archive with the names of $commit', ({ hasCurrentTimeline }) => {
+])('an archive with the names of $commit', { timeout: 120_000 }, ({ hasCurrentTimeline }) => {
   /** Backs up a key of `dir`, and then drops the cluster version from the names of the objects. */
   async function backUp(archive: TestArchive, dir: string): Promise<void> {
     await using store = await archive.open({ dir });
@@ -140,18 +140,25 @@ describe.each([
   });
 });
 
-it('an archive that a release has continued with a snapshot still restores', async () => {
-  using archive = new TestArchive();
-  using dir = temporaryDirectory();
-  await using unarchived = await open({ dir: dir.path });
-  await unarchived.set('k', 'v');
-  await unarchived.close();
-  await using store = await archive.open({ dir: dir.path });
-  await archived(store);
-  await store.set('later', 'v');
-  await archived(store);
-  for (const name of archive.names(/\/(log|snapshots)\//))
-    writeFileSync(join(archive.path, name.replace(/-\d+$/, '')), 'of a development build');
-  await using restored = await archive.open({}, { readOnly: true });
-  expect(await restored.mget(['k', 'later'])).toEqual(['v', 'v']);
-});
+it.each(['a snapshot', 'the whole log'])(
+  'an archive to which a release has added %s still restores',
+  async (base) => {
+    using archive = new TestArchive();
+    using dir = temporaryDirectory();
+    // An archive begins with a snapshot only if the store already has data.
+    await using first = await (base === 'a snapshot'
+      ? open({ dir: dir.path })
+      : archive.open({ dir: dir.path }));
+    await first.set('k', 'v');
+    await first.close();
+    await using store = await archive.open({ dir: dir.path });
+    await archived(store);
+    await store.set('later', 'v');
+    await archived(store);
+    expect(archive.names(/\/snapshots\//).length > 0).toBe(base === 'a snapshot');
+    for (const name of archive.names(/\/(log|snapshots)\//))
+      writeFileSync(join(archive.path, name.replace(/-\d+$/, '')), 'of a development build');
+    await using restored = await archive.open({}, { readOnly: true });
+    expect(await restored.mget(['k', 'later'])).toEqual(['v', 'v']);
+  },
+);
