@@ -19,15 +19,20 @@ const server = createServer(async (_, response) => {
   // During shutdown, disable keep-alive so that a busy client cannot hold the server open.
   response.writeHead(status, server.listening ? {} : { connection: 'close' }).end(`${text}\n`);
 });
+let responses = 0;
+server.on('request', (_, response) => {
+  responses++;
+  response.on('close', () => responses--);
+});
 const stopping = new Promise((resolve) => {
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, resolve);
 });
 await once(server.listen(Number(process.env.PORT ?? 3000), '127.0.0.1'), 'listening');
 
 await stopping;
-// server.close() would also reset new connections whose request has not arrived yet. So only stop
-// accepting, and give those a second before idle connections are closed.
-setInterval(() => server.closeIdleConnections(), 1_000).unref();
+// server.close() would also reset new connections whose request has not arrived yet, so only stop
+// accepting. Node.js takes a connection that is still sending a long response for idle, too.
+setInterval(() => responses === 0 && server.closeIdleConnections(), 1_000).unref();
 await once(Server.prototype.close.call(server), 'close');
 await store.close();
 // The primary (PM2) may have routed one last connection here. Disconnecting lets it pass that

@@ -23,6 +23,11 @@ const server = createServer((request, response) => {
     service ? service.app(request, response) : response.writeHead(503).end(),
   );
 });
+let responses = 0;
+server.on('request', (_, response) => {
+  responses++;
+  response.on('close', () => responses--);
+});
 // In a pod, listen immediately: the liveness probe must pass while `open()` waits for the other pods.
 // PM2 workers share a port and receive requests as soon as they listen, so they listen only once ready.
 if (cluster.isPrimary) server.listen(Number(PORT));
@@ -54,9 +59,9 @@ try {
   health.drain();
   await sleep(Number(DRAIN_SECONDS) * 1_000);
   setTimeout(() => server.closeAllConnections(), REQUESTS_MS).unref();
-  // server.close() would also reset new connections whose request has not arrived yet. So only stop
-  // accepting, and give those a second before idle connections are closed.
-  setInterval(() => server.closeIdleConnections(), 1_000).unref();
+  // server.close() would also reset new connections whose request has not arrived yet, so only stop
+  // accepting. Node.js takes a connection that is still sending a long response for idle, too.
+  setInterval(() => responses === 0 && server.closeIdleConnections(), 1_000).unref();
   await once(Server.prototype.close.call(server), 'close');
   // If the other pods have stopped too, an active job would wait for a majority forever.
   await Promise.race([service.close(), untilQuorumIsLost()]);

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { request } from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { json, text } from 'node:stream/consumers';
+import { buffer, json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { createClient } from 'redis';
@@ -90,6 +90,21 @@ test.each([
     expect(await ended).toBe(0);
   },
 );
+
+test('the shutdown of app.mjs waits for a slow reader of a long response', async () => {
+  const { guide, port } = await withPm2();
+  const bytes = 64 * 1024 * 1024;
+  const path = join(guide.cwd, 'app.mjs');
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/\.end\(`.*`\)/, `.end(Buffer.alloc(${bytes}))`));
+  const worker = guide.start('node app.mjs');
+  const get = () => once(request({ host: '127.0.0.1', port, agent: false }).end(), 'response');
+  const [response] = await vi.waitFor(get, WAIT);
+  const ended = worker.signal('SIGTERM');
+  // The worker closes idle connections after one second.
+  await sleep(2_000);
+  expect((await buffer(response)).length).toBe(bytes);
+  expect(await ended).toBe(0);
+});
 
 test.each([
   ['app.mjs', 'deploy/one-machine.md'],

@@ -49,8 +49,12 @@ const QUESTIONS = {
   digest: () => store.digest(),
 };
 
+let responses = 0;
+
 function serve(answer, address) {
   const server = createServer(async ({ url }, response) => {
+    responses++;
+    response.on('close', () => responses--);
     try {
       response.end(await answer(url.slice(1)));
     } catch (error) {
@@ -70,7 +74,8 @@ const servers = [
 
 await once(process, 'SIGINT');
 // As in `deploy/node/app.mjs`: `server.close()` would reset the connections whose request has not arrived yet.
-for (const server of servers) setInterval(() => server.closeIdleConnections(), 1_000).unref();
+for (const server of servers)
+  setInterval(() => responses === 0 && server.closeIdleConnections(), 1_000).unref();
 await Promise.all(servers.map((server) => once(Server.prototype.close.call(server), 'close')));
 await Promise.all([worker.close(), queue.close()]);
 await store.close();
