@@ -357,11 +357,7 @@ export class ShardHistory {
     const place = { timeline: listed.timeline.number, shard: this.shard };
     const listing = await this.#objects.storage.list(folders.log(place), names.beforeLog(place, from));
     const logs = logsIn(listing, place);
-    // V8: the objects of a development build are only ignored if a restore has somewhere else to start.
-    const start = startOf(listed.timeline, this.shard);
-    const isFirst = (log: LogObject) => start !== undefined && compareEntryIds(log.from, start) === 0;
-    if (listed.snapshots.length === 0 && !logs.some(isFirst))
-      refuseEarlierLayout([...listed.earlierSnapshots, ...listing]);
+    refuseEarlierLayout([...listed.earlierSnapshots, ...listing], [...listed.snapshots, ...logs]);
     listed.logs = logs;
     listed.logsByEnd = Map.groupBy(listed.logs, ({ end }) => keyOf(end));
     listed.logsFrom = from;

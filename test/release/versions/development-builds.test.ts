@@ -162,3 +162,16 @@ it.each(['a snapshot', 'the whole log'])(
     expect(await restored.mget(['k', 'later'])).toEqual(['v', 'v']);
   },
 );
+
+it('an archive whose newest writes have only earlier names is refused', async () => {
+  using archive = new TestArchive();
+  await using store = await archive.open();
+  for (const key of ['k', 'later']) {
+    await store.set(key, 'v');
+    await archived(store);
+  }
+  await store.close();
+  const newest = join(archive.path, archive.names(/\/log\//).at(-1) ?? '');
+  renameSync(newest, newest.replace(/-\d+$/, ''));
+  await expect(archive.open({}, { readOnly: true })).rejects.toMatchObject({ code: 'VERSION' });
+});
