@@ -118,6 +118,8 @@ spec:
               valueFrom:
                 fieldRef: { fieldPath: metadata.namespace }
             - { name: HOLDFAST_PEERS, value: 'holdfast-peers.$(NAMESPACE).svc:7600' }
+            # Safe because the Service lists unready pods too. Set 'false' if a tool deletes Nodes that are still running.
+            - { name: HOLDFAST_AUTO_HEAL, value: 'true' }
             - { name: HOLDFAST_VOTERS, value: '3' }
             # Must cover every layer of DNS caching. CoreDNS usually caches answers for 30 seconds.
             - { name: HOLDFAST_LIST_LAG_MS, value: 60s }

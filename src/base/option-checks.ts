@@ -5,6 +5,7 @@
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isAbortSignal, isUrl } from './kinds.ts';
+import { checkPathText } from './text-input.ts';
 
 /** Returns the error for a `name` that is not in `known`, such as `unknown option 'ssl' of resp; known: port, ...`. */
 export function unknownName(
@@ -76,7 +77,7 @@ export function text(value: unknown, name: string, example?: string): string {
 
 /** Checks a path or a `file:` URL. Returns an absolute path, which later calls of `process.chdir()` do not change. */
 export function directory(value: unknown, name: string): string {
-  const given = isUrl(value) ? value.href : text(value, name, "'/var/lib/shop/data'");
+  const given = isUrl(value) ? value.href : checkPathText(text(value, name, "'/var/lib/shop/data'"), name);
   // `import.meta.resolve()` returns a URL as a string. Taken as a path, it would create a folder named "file:".
   if (!isUrl(value) && !/^[a-z][a-z\d]+:\/\//.test(given)) return resolve(given);
   if (!given.startsWith('file:')) throw new TypeError(`${name} must be a path or a file: URL`);

@@ -2,6 +2,7 @@ import { createRequire } from 'node:module';
 import { Command, Option } from 'commander';
 import { withoutCredentials } from '../base/errors.ts';
 import { limits } from '../base/limits.ts';
+import { visible } from '../base/printable.ts';
 import type { MemberRequest } from '../engine/member-requests.ts';
 import { peerList } from '../options/syntax.ts';
 import { backups, SURVIVOR_ARCHIVE_FLAGS } from './backups/program.ts';
@@ -276,5 +277,5 @@ function usageLine(text: string, command: Command): string {
     .replace(/^error: /, '')
     .trim()
     .replaceAll(/\s*\n\s*/g, ' ');
-  return `holdfast: USAGE: ${withoutCredentials(message.replace(/^(unknown option '[^=]*)=.*'/, "$1'"))} (see ${names.join(' ')} --help)\n`;
+  return `holdfast: USAGE: ${visible(withoutCredentials(message.replace(/^(unknown option '[^=]*)=.*'/s, "$1'")))} (see ${names.join(' ')} --help)\n`;
 }

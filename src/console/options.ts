@@ -1,7 +1,7 @@
 /** The options of the console. */
 import type { IncomingMessage } from 'node:http';
 import { object, text, trueOrFalse, unknownNames } from '../base/option-checks.ts';
-import { warnIfMissing } from '../options/missing-values.ts';
+import { refuseIfMissing } from '../options/missing-values.ts';
 
 /** A host name or an IP address, and an optional port. */
 export const HOST = /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/i;
@@ -69,7 +69,7 @@ export function checkOptions(options: ConsoleOptions, others: readonly string[])
     'origins',
     ...others,
   ]);
-  warnIfMissing(options, 'user', "the console has the permissions of the application's own clients");
+  refuseIfMissing(options, 'user', "the console has the permissions of the application's own clients");
   return {
     writable: trueOrFalse(options.writable ?? false, 'writable'),
     user: options.user === undefined ? undefined : userOf(options.user),

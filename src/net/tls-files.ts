@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isBug, logBug, rethrowBug } from '../base/bugs.ts';
 import { HoldfastError, internalError } from '../base/errors.ts';
 import { messageOf } from '../base/kinds.ts';
+import { decodeTextFile } from '../base/text-input.ts';
 import { clearTimeout, queueMicrotask, setTimeout } from '../base/timers.ts';
 import { native } from '../native/addon.ts';
 import { readConfigFile } from '../platform/files.ts';
@@ -133,12 +134,13 @@ export class TlsSource {
 
 async function read(path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return undefined;
-  return readConfigFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+  const bytes = await readConfigFile(path).catch((error: NodeJS.ErrnoException) => {
     rethrowBug(error);
     throw error instanceof HoldfastError
       ? error
       : new HoldfastError('TLS', `${path} cannot be read (${error.code})`);
   });
+  return decodeTextFile(bytes, path).replaceAll('\ufeff', '');
 }
 
 /** Throws if the other side of a connection would refuse the certificate. Returns its expiry in Unix milliseconds. */

@@ -78,6 +78,19 @@ export function checkDiscovery(source: PeerSource, values: Values) {
   };
 }
 
+/**
+ * Throws a `TypeError` for a list that can change. Only the operator knows whether the platform drops running processes from
+ * it. If it does, healing loses acknowledged writes, and if it does not, waiting for an operator is a needless outage.
+ */
+export function requireAutoHeal(source: PeerSource): void {
+  if (source.kind === 'addresses') return;
+  throw new TypeError(
+    'without dir, a DNS name or a function as peers needs autoHeal (HOLDFAST_AUTO_HEAL, --auto-heal). ' +
+      'Set it to true only if peers lists every running process, even an unready or unreachable one, as a headless ' +
+      'Kubernetes Service with publishNotReadyAddresses does. Otherwise set it to false, or healing could lose acknowledged writes',
+  );
+}
+
 /** A process does not know its own address before it has found itself in the list, so it listens on all. */
 function listenOf(source: PeerSource, { listen, peerKind }: Values): string | undefined {
   if (listen !== undefined || peerKind === 'replica') return listen;

@@ -5,12 +5,14 @@ import { rethrowBug } from '../base/bugs.ts';
 import { HoldfastError, withoutCredentials } from '../base/errors.ts';
 import { messageOf } from '../base/kinds.ts';
 import { object } from '../base/option-checks.ts';
+import { visible } from '../base/printable.ts';
 import { testGlobal } from '../base/test-global.ts';
+import { checkSecretText, decodeTextFile, flawOf } from '../base/text-input.ts';
 import { FLAGS, type Flag, optionsOf, variableOf } from './flags.ts';
-import { warnIfEmpty } from './missing-values.ts';
 import type { OpenOptions } from './open.ts';
-import { yesOrNo } from './syntax.ts';
+import { parseText, yesOrNo } from './syntax.ts';
 import { OPTIONS } from './table.ts';
+import { isSecretList } from './value-kinds.ts';
 
 /** Environment variables by name, like `process.env`. */
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -31,8 +33,9 @@ const LINK_DETAIL = /^\w+_(SERVICE_HOST=|SERVICE_PORT|PORT_\d+_|ENV_|NAME=\/)/;
  * @param env - The variables. Default: `process.env`.
  * @throws TypeError or RangeError for an invalid value, with the name of its variable. TypeError if a password, users
  * or TLS are set for Redis clients, but neither a port nor a path. TypeError for a misspelled variable, for a name and
- * a secret without peers, and for backup options without an archive.
- * @throws HoldfastError `IO` if a secret file cannot be read, or is empty.
+ * a secret without peers, and for backup options without an archive. TypeError for an empty secret or password. An empty
+ * `HOLDFAST_DIR` or `HOLDFAST_BACKUP_ARCHIVE` is valid only in a cluster whose `defaults` do not have that option.
+ * @throws HoldfastError `IO` if a secret file cannot be read, is empty or is not UTF-8.
  * @example
  * const store = await open(optionsFromEnv({ maxMemory: '512mb', logger: console }));
  */
@@ -79,6 +82,11 @@ export function checkSpelling(env: Environment): void {
   for (const [name, text] of Object.entries(env)) {
     if (text === undefined || known.includes(name) || isServiceLink(name, text)) continue;
     if (LINK_DETAIL.test(`${name}=${text}`)) continue;
+    const flaw = name.includes('HOLDFAST_') ? flawOf(name) : undefined;
+    if (flaw !== undefined)
+      throw new TypeError(
+        `the name of the variable ${visible(name)} ${flaw}; remove that from the file that sets it`,
+      );
     const similar = known.find((variable) => isTypo(name, variable) || variable === `${name}_MS`);
     const meant = similar ?? variablesOfOptionIn(name).join(' or ');
     if (meant !== '') throw new TypeError(`unknown variable ${name}; rename it to ${meant}, or remove it`);
@@ -106,15 +114,17 @@ function isTypo(given: string, meant: string): boolean {
 }
 
 /** Returns the value of the variable of a flag, or `undefined` if it is not set. Throws if its text is invalid. */
-export function parseVariable({ variable, syntax = yesOrNo }: Flag, env: Environment): unknown {
+export function parseVariable({ variable, syntax }: Flag, env: Environment): unknown {
   if (variable === undefined) return undefined;
   const text = env[variable];
   if (text === undefined || isServiceLink(variable, text)) return undefined;
+  // A template writes an empty text for a missing value, which must not turn off a switch such as `backup.mustExist`.
+  if (text === '' && syntax === undefined) return undefined;
   try {
-    return syntax.parse(text);
+    return parseText(syntax ?? yesOrNo, text);
   } catch (error) {
     // Catch-all: only the parser runs here, and its message is passed on.
-    const message = withoutCredentials(`the value '${text}' of ${variable} is invalid. ${messageOf(error)}`);
+    const message = `the value '${visible(withoutCredentials(text))}' of ${variable} is invalid. ${withoutCredentials(messageOf(error))}`;
     throw (error as Error).name === 'RangeError' ? new RangeError(message) : new TypeError(message);
   }
 }
@@ -138,17 +148,36 @@ export function optionsWithSecrets(
   for (const flag of FLAGS) {
     if (flag.secretVariable === undefined) continue;
     const noun = flag.option.slice(flag.option.lastIndexOf('.') + 1);
-    values.set(flag, readSecret(given.get(flag) as string | undefined, env[flag.secretVariable], noun));
-    if (values.get(flag) === undefined) warnIfEmpty(env, flag.secretVariable, `it sets no ${noun}`);
+    values.set(flag, readSecret(given.get(flag) as string | undefined, env, flag.secretVariable, noun));
   }
   const options = optionsOf(values, defaults);
-  // A cluster without disks or backups empties these variables on purpose, to override its image or its manifest.
-  const isAlone = (options.peers ?? options.statefulSet) === undefined;
-  if (options.dir === '' && (isAlone || defaults?.dir))
-    warnIfEmpty(env, 'HOLDFAST_DIR', OPTIONS.dir.ifMissing);
-  if (options.backup?.archive === '' && (isAlone || defaults?.backup))
-    warnIfEmpty(env, 'HOLDFAST_BACKUP_ARCHIVE', OPTIONS.backup.ifMissing);
+  refuseEmptyLocations(options, env, defaults);
   return options;
+}
+
+/**
+ * Compose and shells expand an unset variable to an empty string. But a cluster without disks or backups empties these two
+ * variables on purpose, to override its image or its manifest.
+ */
+function refuseEmptyLocations(options: OpenOptions, env: Environment, defaults: OpenOptions = {}): void {
+  const isCluster = (options.peers ?? options.statefulSet) !== undefined;
+  const refuse = (flag: string, option: 'dir' | 'backup'): void => {
+    const variable = variableOf(flag);
+    const isVariable = env[variable] === '';
+    if (isVariable && isCluster && !defaults[option]) return;
+    throw new TypeError(
+      `${isVariable ? variable : flag} is empty; check where its value comes from. Without it, ${OPTIONS[option].ifMissing}. ` +
+        `If that is intended, set neither ${variable} nor ${defaults[option] ? `the option ${option}` : flag}`,
+    );
+  };
+  if (options.dir === '' && defaults.dir !== '') refuse('--dir', 'dir');
+  if (options.backup?.archive !== '' || defaults.backup?.archive === '') return;
+  if (options.backup.mustExist) {
+    throw new TypeError(
+      'the archive must exist (HOLDFAST_BACKUP_MUST_EXIST), but its location is empty; set HOLDFAST_BACKUP_ARCHIVE',
+    );
+  }
+  refuse('--backup-archive', 'backup');
 }
 
 /**
@@ -158,7 +187,7 @@ export function optionsWithSecrets(
  */
 export function withoutUnusedParts(given: OpenOptions, defaults: OpenOptions = {}): OpenOptions {
   const { resp, ...options } = given;
-  // An empty or undefined value from the application stays, so that `open()` can refuse it or warn of it.
+  // An empty or undefined value from the application stays, so that `open()` can refuse it.
   if (options.dir === '' && defaults.dir !== '') delete options.dir;
   if (options.backup?.archive === '' && defaults.backup?.archive !== '') delete options.backup;
   if (resp?.port !== undefined) return { ...options, resp };
@@ -168,22 +197,34 @@ export function withoutUnusedParts(given: OpenOptions, defaults: OpenOptions = {
 }
 
 /**
- * Returns the secret in `file`. Without a file, returns `fromVariable`, or `undefined` if that is empty. Throws `IO` if
- * the file has no secret, with `noun` in the message.
+ * Returns the secret in `file`, or else the one in `variable`, if that is set. `noun` is what errors call it.
+ *
+ * @throws HoldfastError `IO` if the file has no secret. TypeError for an empty variable, and for stray characters.
  */
 export function readSecret(
   file: string | undefined,
-  fromVariable: string | undefined,
+  env: Environment,
+  variable: string,
   noun: string,
 ): string | undefined {
-  if (file === undefined) return fromVariable || undefined;
-  let secret: string;
+  const secret = file === undefined ? env[variable] : readSecretFile(file, noun);
+  if (secret === '')
+    throw new TypeError(
+      `${variable} is empty; check where its value comes from, or unset it to use no ${noun}`,
+    );
+  if (secret === undefined || (noun === 'secret' && isSecretList(secret))) return secret;
+  return checkSecretText(secret, file === undefined ? variable : `the ${noun} in ${file}`);
+}
+
+function readSecretFile(file: string, noun: string): string {
+  let bytes: Buffer;
   try {
-    secret = readFileSync(file, 'utf8').trimEnd();
+    bytes = readFileSync(file);
   } catch (cause) {
     rethrowBug(cause);
-    throw new HoldfastError('IO', `the ${noun} file cannot be read: ${messageOf(cause)}`, { cause });
+    throw new HoldfastError('IO', `the ${noun} file cannot be read: ${visible(messageOf(cause))}`, { cause });
   }
+  const secret = decodeTextFile(bytes, file).trimEnd();
   if (secret === '') throw new HoldfastError('IO', `the ${noun} file ${file} is empty`);
   return secret;
 }

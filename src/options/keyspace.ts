@@ -13,7 +13,7 @@ const EVICTION_SAMPLES = 5;
 export interface MemoryOptions {
   /**
    * Memory limit, in bytes or as a string such as `'512mb'`. {@link maxMemoryPolicy} applies once
-   * `memory().memoryBytes` exceeds it. Default: no limit.
+   * `memory().memoryBytes` exceeds it. As in Redis, 0 means no limit. Default: no limit.
    *
    * An empty keyspace uses about 100,000 bytes, and retains up to 180,000 for deleted keys. A lower limit may reject
    * writes even when there are no keys.

@@ -36,7 +36,9 @@ export const DISCOVERY_OPTIONS = {
   },
   autoHeal: {
     kind: kind.boolean,
+    // The processes of a directory compare only the values that differ from this one, also with those of earlier releases.
     default: true,
+    defaultText: '`true`; without `dir`, required if `peers` is a DNS name or a function',
     stores: DATA,
     scope: 'store',
     flag: '--auto-heal',

@@ -25,6 +25,7 @@ import {
   type PeerSource,
   type PeersOption,
   peerSourceOf,
+  requireAutoHeal,
 } from './discovery.ts';
 import {
   type ClockOptions,
@@ -97,7 +98,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    * Whether a cluster without `dir` heals itself after losing a majority of its voters. It resumes as soon as every
    * process in `peers` responds, and may lose writes that only the dead voters had. With `false`, it waits for
    * `holdfast recover`; use that if the peer list omits unreachable or unready processes. Must be the same on every
-   * peer. Default: true.
+   * peer. Required without `dir` if `peers` is a DNS name or a function. Default otherwise: true.
    */
   autoHeal?: boolean | undefined;
   /**
@@ -357,6 +358,9 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     throw new TypeError(`clock cannot be combined with dir, peers or backup: ${reason}`);
   }
   checkTimers(values.timers);
+  const tls = checkSecurity(values, replicated ? listen : undefined);
+  if (peerSource !== undefined && values.dir === undefined && !isSet(options.autoHeal))
+    requireAutoHeal(peerSource);
   const isDiscovered = discovered !== undefined;
   const surroundings = { self, peers, isDiscovered, listen, insecure: values.insecure };
   return {
@@ -377,7 +381,7 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     replicated,
     isOneMachine: isOneMachine(values),
     listen,
-    tls: checkSecurity(values, replicated ? listen : undefined),
+    tls,
     givenTimers: Object.fromEntries(Object.entries(options.timers ?? {}).filter(([, ms]) => isSet(ms))),
     memoryLimit: memoryLimitOf(options, values),
     localSlots:

@@ -69,9 +69,9 @@ export type Row<T> = Fallback<T> & {
   readonly help: string;
   /** Further sentences that only the reference shows, as Markdown. Links are relative to `docs/reference`. */
   readonly details?: string;
-  /** For an option that protects data or access: what happens without it. An explicit `undefined` causes a warning. */
+  /** For an option that protects data or access: what happens without it. An explicit `undefined` is an error. */
   readonly ifMissing?: string;
-  /** The options of the same group that can take this one's place, and so make that warning unnecessary. */
+  /** The options of the same group that can take this one's place, so that it may be `undefined`. */
   readonly alternatives?: readonly string[];
 };
 

@@ -1,6 +1,7 @@
 /** How the values of options are written as text, in flags and in environment variables. */
 import { messageOf } from '../base/kinds.ts';
 import { isWhole, parseDuration, parseSize } from '../base/option-checks.ts';
+import { checkPathText, flawOf, PathError } from '../base/text-input.ts';
 import {
   type CollectionLimits,
   checkLimits,
@@ -24,9 +25,35 @@ export interface Syntax<T> {
   format?(value: T): string;
 }
 
+/** Parses a flag or a variable. If the text is invalid and has a flaw that its user may not see, the error names that flaw. */
+export function parseText<T>({ parse }: Syntax<T>, text: string): T {
+  try {
+    return parse(text);
+  } catch (error) {
+    // Catch-all: only the parser runs here.
+    const flaw = flawOf(text);
+    throw flaw === undefined || error instanceof PathError ? error : new TypeError(`It ${flaw}.`);
+  }
+}
+
 /** The text is the value. It is checked later, with all other options. */
 export function verbatim(placeholder: string): Syntax<string> {
   return { placeholder, parse: (text) => text };
+}
+
+/** Like {@link verbatim}, for a host or a region. With a stray character, these would only fail later and elsewhere. */
+export function plain(placeholder: string): Syntax<string> {
+  const parse = (text: string): string => {
+    const flaw = flawOf(text);
+    if (flaw === undefined) return text;
+    throw new TypeError(`It ${flaw}.`);
+  };
+  return { placeholder, parse };
+}
+
+/** A path. It is checked this early because a command may create the directory before it opens the store. */
+export function path(placeholder: string): Syntax<string> {
+  return { placeholder, parse: (text) => checkPathText(text, 'It') };
 }
 
 /** Decimal digits. */
@@ -53,11 +80,11 @@ export function duration(minMs: number, maxMs: number): Syntax<number> {
 /** A number of bytes with an optional unit as in `redis.conf`, such as `512mb`. */
 export function size(min: number, max: number): Syntax<number> {
   const upTo = max === Number.MAX_SAFE_INTEGER ? '' : ` and up to ${formatSize(max)}`;
-  const range = `${min === 1 ? 'above 0' : `of at least ${formatSize(min)}`}${upTo}`;
+  const range = `${min === 0 ? '' : ` of at least ${formatSize(min)}`}${upTo}`;
   const parse = (text: string): number => {
     const bytes = parseSize(text) ?? Number.NaN;
     if (isWhole(bytes, min, max)) return bytes;
-    throw new RangeError(`It must be a number of bytes ${range}, as 512mb (b, k, kb, m, mb, g, gb).`);
+    throw new RangeError(`It must be a number of bytes${range}, as 512mb (b, k, kb, m, mb, g, gb).`);
   };
   return { placeholder: 'size', parse, format: formatSize };
 }

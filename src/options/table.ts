@@ -12,7 +12,7 @@ import { DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS, STATEFUL_SET_WORDING } from '.
 import type { OpenOptions } from './open.ts';
 import type { RespOptions } from './resp.ts';
 import type { RowsOf, Scoped, StoreKind } from './rows.ts';
-import { verbatim } from './syntax.ts';
+import * as syntax from './syntax.ts';
 import { TIMER_OPTIONS } from './timer-rows.ts';
 import type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './tls.ts';
 import * as kind from './value-kinds.ts';
@@ -143,7 +143,7 @@ export const RESP_OPTIONS = {
     ifMissing: 'the connections of Redis clients are not encrypted',
   },
   password: {
-    kind: kind.text('file'),
+    kind: kind.password,
     defaultText: 'none',
     flag: {
       name: '--resp-password-file',
@@ -219,7 +219,8 @@ export const OPTIONS = {
     stores: ALL_STORES,
     // With other members, the directory refuses another name. Without them, a name only labels its process.
     scope: 'process',
-    flag: '--name',
+    // A directory may have stored any name, so only `open()` can judge it.
+    flag: { name: '--name', syntax: syntax.verbatim('name') },
     help: 'name of this peer, one of those in `peers`',
     details:
       "A process with the name of a lost member [takes its place](../operations/members.md). By default, a replica has a random name, as has each process if `peers` has no names, and a store with `connect` or `redis` is `'client'`",
@@ -330,7 +331,7 @@ export const OPTIONS = {
     scope: 'store',
     flag: {
       name: '--secret-file',
-      syntax: verbatim('file'),
+      syntax: syntax.path('file'),
       secretVariable: SECRET_VARIABLES.peers,
       help: 'file with the shared secret that authenticates and encrypts the connections between peers, or with a JSON array of secrets during a rotation',
     },
@@ -369,15 +370,19 @@ export const OPTIONS = {
       'They serve [Redis clients](../guides/redis-clients.md) and [light clients](../guides/light-clients.md)',
   },
   maxMemory: {
-    kind: kind.bytes(1),
+    kind: kind.bytes(0),
     defaultText: 'no limit',
     stores: DATA_AND_KEYSPACE,
     scope: 'store',
     // Without eviction, a limit only refuses writes. The first limit is then a risk, but a change of it deletes nothing.
     keeps: ({ maxMemory, maxMemoryPolicy }) =>
-      maxMemory === undefined ? Infinity : maxMemoryPolicy === 'noeviction' ? Number.MAX_VALUE : maxMemory,
+      maxMemory === undefined
+        ? Infinity
+        : maxMemory === 0 || maxMemoryPolicy === 'noeviction'
+          ? Number.MAX_VALUE
+          : maxMemory,
     flag: '--max-memory',
-    help: 'memory limit for the keys and values of all shards; the same on every peer',
+    help: 'memory limit for the keys and values of all shards, or 0 for none; the same on every peer',
     details: 'See [Memory](../guides/memory.md#limit)',
     ifMissing: 'the data can grow until the process runs out of memory',
   },
@@ -538,7 +543,7 @@ export const OPTIONS = {
     details: 'See [Users](../operations/security.md#light-clients)',
   },
   password: {
-    kind: kind.text('password'),
+    kind: kind.password,
     defaultText: 'none',
     stores: ['connect'],
     scope: 'process',

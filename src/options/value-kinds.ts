@@ -1,11 +1,11 @@
 /** The kinds of values that options have. Each kind has a check, a description, and if possible a text form. */
 import { isIP } from 'node:net';
-import { resolve } from 'node:path';
 import { withoutCredentials } from '../base/errors.ts';
 import { parseJson } from '../base/json-shape.ts';
 import { isUrl, messageOf } from '../base/kinds.ts';
 import { limits } from '../base/limits.ts';
 import * as checks from '../base/option-checks.ts';
+import { checkPathText, checkSecretText, flawOf } from '../base/text-input.ts';
 import { type CollectionLimits, checkLimits } from '../native/collection-limits.ts';
 import type { Clock } from '../native/keyspace-clock.ts';
 import { formatAddress, isAnyAddress, isDialable, parseAddress } from '../net/address.ts';
@@ -58,8 +58,9 @@ export function port(min: 0 | 1): Kind<number> {
 function withUnit(min: number, max: number, parse: (text: string) => number | undefined, forms: string) {
   return (value: unknown, name: string): number => {
     const number = typeof value === 'string' ? parse(value) : value;
-    if (typeof number !== 'number') throw new TypeError(`${name} must be a number of ${forms}`);
-    return checks.whole(number, name, min, max);
+    if (typeof number === 'number') return checks.whole(number, name, min, max);
+    const flaw = typeof value === 'string' ? flawOf(value) : undefined;
+    throw new TypeError(`${name} ${flaw ?? `must be a number of ${forms}`}`);
   };
 }
 
@@ -118,21 +119,30 @@ export function text(placeholder: string): Kind<string> {
   return {
     description: 'string',
     check: (value, name) => checks.text(value, name),
-    syntax: syntax.verbatim(placeholder),
+    syntax: syntax.plain(placeholder),
   };
 }
 
+/** A password. Its flag names a file. */
+export const password: Kind<string> = {
+  description: 'string',
+  check: (value, name) => checkSecretText(checks.text(value, name), name),
+  syntax: syntax.path('file'),
+};
+
 /** The path of a directory or a file. The checked value is absolute. */
 export function path(placeholder: 'dir' | 'file'): Kind<string> {
-  return { description: 'path or `URL`', check: checks.directory, syntax: syntax.verbatim(placeholder) };
+  return { description: 'path or `URL`', check: checks.directory, syntax: syntax.path(placeholder) };
 }
 
 /** The location of an archive. */
 export const archiveLocation: Kind<string> = {
   description: '`s3://bucket/prefix`, path or `URL`',
   check: (value, name) =>
-    parseLocation(isUrl(value) ? value.href : checks.text(value, name, "'s3://bucket/prefix'")),
-  syntax: syntax.verbatim('location'),
+    parseLocation(
+      isUrl(value) ? value.href : checkPathText(checks.text(value, name, "'s3://bucket/prefix'"), name),
+    ),
+  syntax: syntax.path('location'),
 };
 
 /** The address of an HTTP server. The error omits the value, because it may contain credentials. */
@@ -143,7 +153,7 @@ export const httpUrl: Kind<string> = {
     if (/^https?:\/\/[^@?#]+$/i.test(text) && URL.canParse(text)) return text;
     throw new TypeError(`${name} must be an address such as https://s3.example.com, without credentials`);
   },
-  syntax: syntax.verbatim('url'),
+  syntax: syntax.plain('url'),
 };
 
 function absoluteSocketPath(value: unknown, name: string): string {
@@ -154,7 +164,7 @@ function absoluteSocketPath(value: unknown, name: string): string {
 export const socketPath: Kind<string> = {
   description: 'path or `URL`',
   check: absoluteSocketPath,
-  syntax: syntax.verbatim('path'),
+  syntax: syntax.path('path'),
 };
 
 /** An object of further options. */
@@ -169,9 +179,11 @@ export function group<R extends Rows>(rows: R, wording: GroupWording): Kind<Chec
 /** The path of a certificate or a key. The error omits the value, because it may be a key instead of its path. */
 export const pemFile: Kind<string> = {
   ...path('file'),
+  // Commander quotes a value that its parser refuses.
+  syntax: syntax.verbatim('file'),
   check(value, name) {
-    if (isUrl(value)) return checks.directory(value, name);
-    if (typeof value === 'string' && value !== '' && !PEM_CONTENT.test(value)) return resolve(value);
+    if (isUrl(value) || (typeof value === 'string' && value !== '' && !PEM_CONTENT.test(value.trim())))
+      return checks.directory(value, name);
     throw new TypeError(`${name} must be the path of a file`);
   },
 };
@@ -227,9 +239,9 @@ function addressText(value: unknown, name: string, example: string): string {
 }
 
 /** Parses `value` if it is the text that the flag of the option takes, and returns other values as they are. */
-function fromText(value: unknown, name: string, { parse }: syntax.Syntax<unknown>): unknown {
+function fromText(value: unknown, name: string, form: syntax.Syntax<unknown>): unknown {
   try {
-    return typeof value === 'string' ? parse(value) : value;
+    return typeof value === 'string' ? syntax.parseText(form, value) : value;
   } catch (error) {
     // Catch-all: only the parser runs here, and its message is passed on.
     throw new TypeError(`${name} is invalid. ${withoutCredentials(messageOf(error))}`);
@@ -307,7 +319,14 @@ export const redisAddresses = oneOrMore('`redis://` address', (value, name) =>
  * `docker --env-file`. None of them may pass as one secret.
  */
 const LOOKS_LIKE_LIST = /^(['"]?)\s*\[(\s*"|.*\]\s*\1$)/s;
-const secretList = oneOrMore('string', checks.text);
+const secretList = oneOrMore('string', (value, name) => checkSecretText(checks.text(value, name), name));
+/** JSON shows every character, so a secret in it is taken as it is. */
+const exactSecretList = oneOrMore('string', checks.text);
+
+/** Whether a text is meant as a JSON array of secrets. */
+export function isSecretList(text: string): boolean {
+  return LOOKS_LIKE_LIST.test(text.trim());
+}
 
 /**
  * One secret or several. A variable or a file spells a list as a JSON array, because a secret can contain any separator:
@@ -316,11 +335,10 @@ const secretList = oneOrMore('string', checks.text);
 export const secrets: Kind<readonly string[]> = {
   description: secretList.description,
   check(value, name, store) {
-    if (typeof value !== 'string' || !LOOKS_LIKE_LIST.test(value.trim()))
-      return secretList.check(value, name, store);
+    if (typeof value !== 'string' || !isSecretList(value)) return secretList.check(value, name, store);
     // The error of `JSON.parse` would quote the secret.
     const list: unknown = parseJson(value.trim());
-    if (Array.isArray(list)) return secretList.check(list, name, store);
+    if (Array.isArray(list)) return exactSecretList.check(list, name, store);
     throw new TypeError(
       `${name} looks like a list, but is not a JSON array; write ["first","second"] with the double quotes and no quotes around it, or ["[value]"] for one value with brackets`,
     );

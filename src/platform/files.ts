@@ -117,10 +117,10 @@ export async function unlinkOpenFile(path: string, aside: string): Promise<void>
  *
  * @throws HoldfastError `IO` unless it is a regular file, because a second read of a pipe would hang or find nothing.
  */
-export async function readConfigFile(path: string, encoding: BufferEncoding): Promise<string> {
+export async function readConfigFile(path: string): Promise<Buffer> {
   if (!(await stat(path)).isFile())
     throw new HoldfastError('IO', `${path} must be a regular file, not a pipe, device or directory`);
-  return readFile(path, encoding);
+  return readFile(path);
 }
 
 /** Removes a file that an earlier run has left. On Windows, it stays if another program still has it open. */

@@ -20,7 +20,7 @@ import {
   memoryLimitOf,
   type NotificationOptions,
 } from '../options/keyspace.ts';
-import { warnOfMissingValues } from '../options/missing-values.ts';
+import { refuseMissingValues } from '../options/missing-values.ts';
 import { checkValues, namesFor } from '../options/rows.ts';
 import { OPTIONS } from '../options/table.ts';
 import { Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.ts';
@@ -270,7 +270,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
 function create(options: KeyspaceOptions): number {
   checkNames('Keyspace', options, namesFor(OPTIONS, 'keyspace'));
   const checked = checkValues(OPTIONS, options, 'keyspace');
-  warnOfMissingValues(OPTIONS, options);
+  refuseMissingValues(OPTIONS, options);
   const id = native.keyspaceCreate(memoryLimitOf(options, checked), checked.limits);
   native.setKeyspaceEvents(id, checked.notifyKeyspaceEvents);
   if (checked.clock !== undefined) KeyspaceClock.follow(id, checked.clock);

@@ -89,12 +89,7 @@ describe('wrong usage', () => {
       'Allowed choices are always',
     ],
     ['an impossible port', ['serve', '--resp-port', '65536'], 'It must be an integer from 0 to 65535.'],
-    [
-      'a size that is none',
-      ['serve', '--max-memory', '1tb'],
-      'It must be a number of bytes above 0, as 512mb',
-    ],
-    ['no size at all', ['serve', '--max-memory', '0'], 'It must be a number of bytes above 0'],
+    ['a size that is none', ['serve', '--max-memory', '1tb'], 'It must be a number of bytes, as 512mb'],
     [
       'an unknown policy',
       ['serve', '--max-memory-policy', 'lru'],

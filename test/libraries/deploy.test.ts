@@ -139,6 +139,13 @@ test.each(STATEFUL_SETS)(
   },
 );
 
+test('the advice for IPv6 replaces each IPv4 address on which the image listens', () => {
+  const variables = read('deploy/docker/Dockerfile').match(/HOLDFAST_\w+(?==0\.0\.0\.0)/g) ?? [];
+  const advice = /^On IPv6.*/m.exec(read('docs/reference/deployment.md'))?.[0];
+  expect(variables).toContain('HOLDFAST_HTTP_HOST');
+  for (const variable of variables) expect(advice).toMatch(new RegExp(`${variable}=\\[?::`));
+});
+
 test('the pods of the Deployment list each other before they are ready, and may wait for the list', () => {
   const manifests = checkManifests(read(AUTOSCALED));
   const { metadata, spec } = manifests.find(({ kind }) => kind === 'Deployment');
@@ -147,8 +154,8 @@ test('the pods of the Deployment list each other before they are ready, and may 
   const env = variables
     .filter(({ name, value }) => value !== undefined && !name.endsWith('_FILE'))
     .map(({ name, value }) => [name, value?.replace('$(NAMESPACE)', 'shop')]);
-  const image = { dir: '/data/store', secret: 'a secret of the test' };
-  const options = checkOpenOptions(optionsFromEnv(image, Object.fromEntries(env)));
+  const image = { HOLDFAST_DIR: '/data/store', HOLDFAST_SECRET: 'a secret of the test' };
+  const options = checkOpenOptions(optionsFromEnv({}, { ...image, ...Object.fromEntries(env) }));
   const service = manifests.find((manifest) => manifest.spec.clusterIP === 'None');
   expect(service.spec).toMatchObject({
     publishNotReadyAddresses: true,

@@ -23,7 +23,7 @@ const POLICIES: MaxMemoryPolicy[] = [
 
 describe('options about memory', () => {
   test.each([
-    [{ maxMemory: 0 }, RangeError],
+    [{ maxMemory: -1 }, RangeError],
     [{ maxMemory: 1.5 }, RangeError],
     [{ maxMemory: '1 megabyte' }, TypeError],
     [{ maxMemoryPolicy: 'lru' }, TypeError],

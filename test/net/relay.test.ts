@@ -220,7 +220,7 @@ describe('a process with a secret', () => {
       ciphers.mockRestore();
       syncBuiltinESMExports();
     });
-    const options = { peers: 'orders.internal:7600', secret: 'the secret of the peers' };
+    const options = { peers: 'orders.internal:7600', autoHeal: true, secret: 'the secret of the peers' };
     expect(() => checkOpenOptions(options)).toThrow(/does not have the TLS cipher .*; set tls/);
     expect(() => checkOpenOptions({ ...options, tls: authority.issue() })).not.toThrow();
   });

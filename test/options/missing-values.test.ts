@@ -1,43 +1,74 @@
-/** Each case has its own process, because an option is reported only once. */
-import { expect, test } from 'vitest';
+import { Keyspace, type OpenOptions, open, optionsFromEnv } from 'holdfast';
+import { consoleHandler } from 'holdfast/console';
+import { describe, expect, test } from 'vitest';
+import { run } from '../cli/run-cli.ts';
 import { temporaryDirectory } from '../support/cluster.ts';
-import { startProgram } from '../support/program.ts';
 
-const PRELUDE = `
-  import { Keyspace, open, openShared, optionsFromEnv } from 'holdfast';
-  import { consoleHandler } from 'holdfast/console';
-  const dir = process.argv[1];
-  const unset = (names) => Object.fromEntries(names.split(' ').map((name) => [name, undefined]));`;
+const refusal = (name: string) => new RegExp(`^${name} is undefined; .* omit the property`);
 
-const TOP_LEVEL = 'peers statefulSet dir secret tls maxMemory backup connect redis';
-
-test.each([
-  [`await open(unset('${TOP_LEVEL}')); await open(unset('dir'))`, TOP_LEVEL],
-  [
-    "await open({ resp: { port: 0, ...unset('tls password users aclFile') } })",
-    'resp.tls resp.password resp.users resp.aclFile',
-  ],
-  ["await openShared('app', optionsFromEnv(unset('dir backup')))", 'dir backup'],
-  [
-    "optionsFromEnv({ dir }, { HOLDFAST_SECRET: '', HOLDFAST_DIR: '', HOLDFAST_BACKUP_ARCHIVE: '' })",
-    'HOLDFAST_SECRET HOLDFAST_DIR HOLDFAST_BACKUP_ARCHIVE',
-  ],
-  ["new Keyspace(unset('maxMemory'))", 'maxMemory'],
-  ["consoleHandler(await open(), { authorize: Boolean, ...unset('user') })", 'user'],
-  [
-    `const { port } = (await open({ resp: { port: 0 } })).respAddress;
-    await open({ connect: '127.0.0.1:' + port, ...unset('dir tls password') })`,
-    'tls password',
-  ],
-  ["await open(optionsFromEnv(unset('dir connect name logger timeoutMs'), { HOLDFAST_DIR: dir }))", ''],
-  ["optionsFromEnv({ peers: 'shop:7600' }, { HOLDFAST_DIR: '', HOLDFAST_BACKUP_ARCHIVE: '' })", ''],
-])('%s warns of "%s"', async (program, options) => {
-  using dir = temporaryDirectory();
-  const source = `${PRELUDE}\n${program};\nsetImmediate(process.exit);`;
-  const args = ['--input-type=module', '--eval', source, dir.path];
-  const { exitCode, stderr } = await startProgram(process.execPath, args, { env: {} }).ended;
-  const warned = stderr.matchAll(
-    /HOLDFAST_UNDEFINED_OPTION.* (\S+) is (?:undefined|empty), so .*silence the warning/g,
+describe('an explicit undefined', () => {
+  test.each('peers statefulSet dir secret tls maxMemory backup connect redis'.split(' '))(
+    'is refused as %s',
+    (name) => expect(open({ [name]: undefined })).rejects.toThrow(refusal(name)),
   );
-  expect([exitCode, [...warned].map(([, name]) => name).join(' ')], stderr).toEqual([0, options]);
+
+  test.each(['tls', 'password', 'users', 'aclFile'])('is refused as resp.%s', (name) =>
+    expect(open({ resp: { port: 0, [name]: undefined } })).rejects.toThrow(refusal(`resp.${name}`)),
+  );
+
+  test('is refused by a client, a Keyspace and the console', async () => {
+    await using store = await open({ resp: { port: 0 } });
+    const connect = `127.0.0.1:${store.respAddress?.port}`;
+    await expect(open({ connect, password: undefined })).rejects.toThrow(refusal('password'));
+    expect(() => new Keyspace({ maxMemory: undefined })).toThrow(refusal('maxMemory'));
+    expect(() => consoleHandler(store, { authorize: Boolean, user: undefined })).toThrow(refusal('user'));
+  });
+
+  test('is valid for other options, and where a variable or another option takes its place', async () => {
+    using dir = temporaryDirectory();
+    const defaults = { dir: undefined, connect: undefined, name: undefined, logger: undefined };
+    await using store = await open(optionsFromEnv(defaults, { HOLDFAST_DIR: dir.path }));
+    expect(await store.incr('n')).toBe(1);
+  });
+});
+
+describe('an empty variable', () => {
+  const peers = 'shop:7600';
+
+  test.each<[string, OpenOptions]>([
+    ['HOLDFAST_SECRET', { peers }],
+    ['HOLDFAST_RESP_PASSWORD', { resp: { port: 0 } }],
+    ['HOLDFAST_DIR', {}],
+    ['HOLDFAST_DIR', { peers, dir: 'data' }],
+    ['HOLDFAST_BACKUP_ARCHIVE', {}],
+    ['HOLDFAST_BACKUP_ARCHIVE', { peers, backup: { archive: 'archive' } }],
+  ])('is refused as %s with %j', (variable, defaults) => {
+    expect(() => optionsFromEnv(defaults, { [variable]: '' })).toThrow(`${variable} is empty; check where`);
+  });
+
+  test('lets a cluster override the directory and the archive of its image, unless the archive must exist', () => {
+    const env = { HOLDFAST_DIR: '', HOLDFAST_BACKUP_ARCHIVE: '' };
+    expect(optionsFromEnv({ peers }, env)).toStrictEqual({ peers });
+    const guarded = { ...env, HOLDFAST_BACKUP_MUST_EXIST: 'true' };
+    expect(() => optionsFromEnv({ peers }, guarded)).toThrow('the archive must exist');
+    expect(optionsFromEnv({ peers }, { ...guarded, HOLDFAST_BACKUP_ARCHIVE: 'a' })).toStrictEqual({
+      peers,
+      backup: { archive: 'a', mustExist: true },
+    });
+  });
+
+  test('does not turn off a switch of the application', () => {
+    const backup = { archive: 'a', mustExist: true, readOnly: true };
+    const env = { HOLDFAST_BACKUP_MUST_EXIST: '', HOLDFAST_BACKUP_READ_ONLY: '' };
+    expect(optionsFromEnv({ backup }, env)).toEqual({ backup });
+  });
+
+  test('is refused by holdfast serve, as is an empty flag', { timeout: 30_000 }, async () => {
+    const serve = ['serve', '--resp-port', '0'];
+    expect(await run(serve, { HOLDFAST_RESP_PASSWORD: '' })).toMatchObject({
+      exitCode: 2,
+      stderr: expect.stringContaining('USAGE: HOLDFAST_RESP_PASSWORD is empty'),
+    });
+    expect((await run([...serve, '--dir', ''])).stderr).toContain('USAGE: --dir is empty');
+  });
 });

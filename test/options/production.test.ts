@@ -16,8 +16,6 @@ const LONG = { timeout: 60_000 };
 describe('optionsFromEnv', () => {
   test('has no property for a variable that is missing, unused or a link to a Service', () => {
     const env = {
-      HOLDFAST_DIR: '',
-      HOLDFAST_SECRET: '',
       HOLDFAST_RESP_HOST: '0.0.0.0',
       HOLDFAST_RESP_PORT: 'tcp://10.0.0.7:6379',
       HOLDFAST_HTTP_PORT: '9600',
@@ -27,8 +25,8 @@ describe('optionsFromEnv', () => {
   });
 
   test('replaces single parts of the defaults, and leaves their objects unchanged', () => {
-    const defaults = { dir: 'data', shards: 2, resp: { port: 6379, password: 'weak' } };
-    const env = { HOLDFAST_DIR: '', HOLDFAST_RESP_PASSWORD: 'strong' };
+    const defaults = { shards: 2, resp: { port: 6379, password: 'weak' } };
+    const env = { HOLDFAST_RESP_PASSWORD: 'strong' };
     expect(optionsFromEnv(defaults, env)).toStrictEqual({
       shards: 2,
       resp: { port: 6379, password: 'strong' },
@@ -94,7 +92,8 @@ describe('optionsFromEnv', () => {
     expect(optionsFromEnv({ backup: { archive: 'a' } }, env)).toEqual({
       backup: { archive: 'a', intervalMs: 500 },
     });
-    expect(optionsFromEnv({}, { ...env, HOLDFAST_BACKUP_ARCHIVE: '' })).toEqual({});
+    const peers = 'shop:7600';
+    expect(optionsFromEnv({ peers }, { ...env, HOLDFAST_BACKUP_ARCHIVE: '' })).toEqual({ peers });
   });
 
   test('holdfast serve refuses a misspelled variable, too', LONG, async () => {

@@ -109,9 +109,12 @@ export class TestCluster implements AsyncDisposable {
     return store;
   }
 
-  /** Opens a peer that is not open. `release`: another build of the package. */
+  /** Opens a peer that is not open. `undefined` in `more` omits an option. `release`: another build of the package. */
   async start(name: string, more: OpenOptions = {}, release = { open }): Promise<Store> {
-    const store = await release.open({ ...this.options(name), ...more });
+    const given = Object.entries({ ...this.options(name), ...more }).filter(
+      ([, value]) => value !== undefined,
+    );
+    const store = await release.open(Object.fromEntries(given));
     this.#stores.set(name, store);
     return store;
   }

@@ -55,9 +55,12 @@ const answers = {
   // With `sendsLog`, each line of the store's log is sent as a record.
   // With `listed`, the option `peers` is a function that returns these addresses.
   // With `env`, these variables set further options.
-  async open(given, { sendsLog = false, listed, env } = {}) {
+  // A test omits an option that its processes share by overriding it with `undefined`.
+  async open(merged, { sendsLog = false, listed, env } = {}) {
+    const given = Object.fromEntries(Object.entries(merged).filter(([, value]) => value !== undefined));
     const options = env === undefined ? given : optionsFromEnv(given, env);
-    if (listed !== undefined) options.peers = () => listed;
+    if (listed !== undefined)
+      Object.assign(options, { peers: () => listed, autoHeal: options.autoHeal ?? true });
     const on = { failover: (event) => failovers.push(event), disk: (event) => diskEvents.push(event) };
     on.peer = ({ name, isConnected }) => isConnected || disconnects.push(name);
     on.unsafeClose = ({ message }) => unsafeCloses.push(message);

@@ -7,10 +7,10 @@ import { SECRET_VARIABLES as STORE_SECRET_VARIABLES } from '../../options/table.
 import { isRedisAddress } from '../../resp/client/redis-address.ts';
 
 /** Returns a parser for commander, which prints the flag or the variable before the message of the syntax. */
-export function parserOf<T>({ parse }: syntax.Syntax<T>): (text: string) => T {
+export function parserOf<T>(form: syntax.Syntax<T>): (text: string) => T {
   return (text) => {
     try {
-      return parse(text);
+      return syntax.parseText(form, text);
     } catch (error) {
       throw isMisuse(error) ? new InvalidArgumentError(error.message) : error;
     }

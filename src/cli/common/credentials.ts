@@ -46,7 +46,7 @@ export async function readTls(check: () => TlsSource | undefined): Promise<PeerC
 /** Reads the secret and the certificates for a connection to a peer. */
 export async function readCredentials(flags: CredentialFlags): Promise<PeerCredentials> {
   const text = await asFileUse(() =>
-    readSecret(flags.secretFile, process.env[SECRET_VARIABLES.peers], 'secret'),
+    readSecret(flags.secretFile, process.env, SECRET_VARIABLES.peers, 'secret'),
   );
   const secrets =
     text === undefined ? undefined : await asUsage(() => OPTIONS.secret.kind.check(text, 'secret', 'data'));

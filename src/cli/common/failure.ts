@@ -35,10 +35,10 @@ export async function asUsage<T>(check: () => T | Promise<T>): Promise<T> {
   }
 }
 
-/** Reads files that the user has named, and converts a `HoldfastError` to a {@link FileError}. */
+/** Reads files that the user has named, and converts a `HoldfastError` to a {@link FileError}. Includes {@link asUsage}. */
 export async function asFileUse<T>(read: () => T | Promise<T>): Promise<T> {
   try {
-    return await read();
+    return await asUsage(read);
   } catch (error) {
     throw error instanceof HoldfastError ? new FileError(error.code, error.message, { cause: error }) : error;
   }

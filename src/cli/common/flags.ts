@@ -72,7 +72,7 @@ export function flagValuesOf(command: Command): Map<Flag, unknown> {
 function isSwitchedOff(flag: Flag): boolean {
   if (flag.syntax !== undefined) return false;
   try {
-    return parseVariable(flag, process.env) === false;
+    return !parseVariable(flag, process.env);
   } catch (error) {
     throw isMisuse(error) ? new UsageError(error.message) : error;
   }

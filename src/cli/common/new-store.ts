@@ -2,6 +2,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HoldfastError } from '../../base/errors.ts';
+import { checkPathText } from '../../base/text-input.ts';
 import { DirectoryLock } from '../../disk/directory-lock.ts';
 import { syncDirectory } from '../../disk/durable-file.ts';
 import { RECOVERY_STAGING, readBootstrap, storeFiles } from '../../disk/identity.ts';
@@ -9,6 +10,7 @@ import { IDENTITY_FILE } from '../../disk/needed-files.ts';
 import { renameSync } from '../../platform/files.ts';
 import { warnIfRootCreatesStore } from '../../platform/ownership.ts';
 import { mkdirPrivateSync } from '../../platform/private-files.ts';
+import { asUsage } from './failure.ts';
 
 /**
  * Locks `dir`, lets `fill` create and close a store in a staging directory, and moves that store into `dir`. After a failure
@@ -21,6 +23,7 @@ export async function createStore<T>(
   fill: (staging: string) => Promise<T>,
   moreAdvice = '',
 ): Promise<T> {
+  await asUsage(() => checkPathText(dir, 'the directory'));
   const staging = join(dir, RECOVERY_STAGING);
   const lock = DirectoryLock.acquire(dir);
   try {

@@ -6,8 +6,10 @@ import { basename } from 'node:path';
 import { rethrowBug } from '../../base/bugs.ts';
 import { tagOf } from '../../base/error-tags.ts';
 import { HoldfastError, ioError, reworded } from '../../base/errors.ts';
+import { isMisuse } from '../../base/kinds.ts';
 import { printable } from '../../base/printable.ts';
 import { shortageOf } from '../../base/shortage.ts';
+import { readSecret } from '../../options/environment.ts';
 import { checkClientTls } from '../../options/tls.ts';
 import {
   type Conflict,
@@ -137,7 +139,11 @@ export async function rdbSaveCommand(path: string, options: SaveCommandOptions):
 
 /** Reads the password from the environment, because all users of the machine can see the arguments. */
 function readPassword(): string | undefined {
-  return process.env[SECRET_VARIABLES.redis] || undefined;
+  try {
+    return readSecret(undefined, process.env, SECRET_VARIABLES.redis, 'password');
+  } catch (error) {
+    throw isMisuse(error) ? new UsageError(error.message) : error;
+  }
 }
 
 /** Checks the file before anything is sent. */

@@ -82,7 +82,7 @@ export function withoutToken({ url }: ConsoleServer): string {
 
 /**
  * The console of `holdfast serve`. Logs are often shipped to systems with many readers, so they never contain its token.
- * They name the file of a random token instead. Only a terminal receives the complete address.
+ * They name the file of a random token instead. A terminal is no exception, because a container logs what it prints there.
  */
 export class LoggedConsole {
   #server: ConsoleServer | undefined;
@@ -96,16 +96,17 @@ export class LoggedConsole {
     const user = await userOf(flags);
     this.#user = user;
     const given = await asFileUse(() =>
-      readSecret(consoleTokenFile, process.env[SECRET_VARIABLES.consoleToken], 'token'),
+      readSecret(consoleTokenFile, process.env, SECRET_VARIABLES.consoleToken, 'token'),
     );
     const { storedToken, TOKEN_FILE } = await import('../../console/token.ts');
     const tokenDir = given === undefined ? (dir ?? this.#makeTemporaryDir()) : undefined;
     const token = tokenDir === undefined ? given : await storedToken(tokenDir);
     this.#server = await startConsole(health, flags, { token, writable, ...(user && { user }) });
-    // A container with a terminal also logs what it prints. So a token that the operator has chosen is never printed.
-    if (given === undefined && process.stderr.isTTY) warn(`open the console at ${this.#server.url}`);
     const tokenFile = tokenDir === undefined ? consoleTokenFile : resolve(tokenDir, TOKEN_FILE);
-    return { url: withoutToken(this.#server), writable, user: user?.username, tokenFile };
+    const url = withoutToken(this.#server);
+    if (tokenFile !== undefined && process.stderr.isTTY)
+      warn(`open the console at ${url}#token=TOKEN, with the token in ${tokenFile}`);
+    return { url, writable, user: user?.username, tokenFile };
   }
 
   /** Warns if the open store refuses the user. Otherwise that would be noticed only when an operator needs the page. */
@@ -142,7 +143,7 @@ async function userOf({
   consolePasswordFile,
 }: ConsoleFlags): Promise<ServeConsoleOptions['user']> {
   const variable = SECRET_VARIABLES.consolePassword;
-  const password = await asFileUse(() => readSecret(consolePasswordFile, process.env[variable], 'password'));
+  const password = await asFileUse(() => readSecret(consolePasswordFile, process.env, variable, 'password'));
   if (consoleUser === undefined) {
     if (password === undefined) return undefined;
     // The operator expects a restriction, and the console would have all permissions.

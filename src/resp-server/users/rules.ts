@@ -40,6 +40,19 @@ export const SEPARATOR = /[\0\t-\r ]/;
 
 /** Rules from a Redis server may name these commands, although holdfast lacks them. */
 const ABSENT = /^(migrate|failover|restore-asking|(module|cluster|debug)\|[a-z-]+)$/;
+/**
+ * What Redis 8 and its modules have in addition. A rule for one of these has no effect, and is not stored, because an earlier
+ * release could not read it. Other unknown names stay errors, or a mistyped `-flushal` would leave `FLUSHALL` allowed.
+ */
+const IGNORED = new RegExp(
+  `^(${[
+    '@(array|bloom|cms|cuckoo|json|search|tdigest|timeseries|topk)',
+    '(bf|cf|cms|_?ft|json|search|tdigest|timeseries|topk|ts)\\.[a-z_|]+',
+    'ar(count|del|delrange|get|getrange|grep|info|insert|lastitems|len|mget|mset|next|op|ring|scan|seek|set)',
+    'v(add|card|dim|emb|getattr|info|ismember|links|randmember|range|rem|setattr|sim)',
+    'hotkeys(\\|[a-z]+)?|trimslots|xcfgset|xidmprecord|xnack',
+  ].join('|')})$`,
+);
 const ALIASES = new Map([
   ['allkeys', '~*'],
   ['allchannels', '&*'],
@@ -163,7 +176,7 @@ export function isFirstArgumentRule(rule: string): boolean {
 function addCommands(selector: Selector, rule: string): Problem {
   const name = rule.slice(1);
   const isCommand = commandNamed(name) !== undefined || isFirstArgumentRule(rule) || ABSENT.test(name);
-  if (!isCommand && name !== '@all' && !CATEGORIES.has(name)) return UNKNOWN;
+  if (!isCommand && name !== '@all' && !CATEGORIES.has(name)) return IGNORED.test(name) ? undefined : UNKNOWN;
   const isReplaced = (earlier: string) => name === '@all' || `${earlier}|`.startsWith(`${name}|`, 1);
   selector.commands = [...selector.commands.filter((earlier) => !isReplaced(earlier)), rule];
   return undefined;

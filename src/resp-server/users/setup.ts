@@ -3,6 +3,7 @@
 import { rethrowBug } from '../../base/bugs.ts';
 import { HoldfastError } from '../../base/errors.ts';
 import { messageOf } from '../../base/kinds.ts';
+import { decodeTextFile } from '../../base/text-input.ts';
 import { native } from '../../native/addon.ts';
 import type { CheckedRespOptions } from '../../options/resp.ts';
 import { readConfigFile } from '../../platform/files.ts';
@@ -11,6 +12,9 @@ import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } 
 
 /** Size of all users as JSON. */
 const STATE_BYTES_MAX = 4 * 1024 * 1024;
+const PATTERN = /(?<=[\t (])(%[RW]+)?[~&][^\t-\r ]*/gi;
+/** Only such a rule is quoted in an error. Another word may be a password. */
+const COMMAND_RULE = /^[+-]@?[a-z][a-z.|_-]*$/i;
 const EVERYTHING = ['on', 'nopass', '~*', '&*', '+@all'];
 
 type Access = CheckedRespOptions['access'];
@@ -47,9 +51,10 @@ function parseUser(place: string, name: string, words: readonly string[]): User 
   try {
     return withRules(newUser(name), words);
   } catch (error) {
-    throw error instanceof RuleError
-      ? new InvalidUserError(`${place}, rule ${error.at + 1}: ${error.message}`)
-      : error;
+    if (!(error instanceof RuleError)) throw error;
+    const rule = words[error.at] ?? '';
+    const shown = COMMAND_RULE.test(rule) ? ` (${rule})` : '';
+    throw new InvalidUserError(`${place}, rule ${error.at + 1}: ${error.message}${shown}`);
   }
 }
 
@@ -67,10 +72,13 @@ function withDefault(users: readonly User[], passwordHash: string | undefined): 
  * @throws TypeError for an invalid line. HoldfastError `IO` if the file cannot be read.
  */
 export async function readUsers(file: string, passwordHash: string | undefined): Promise<User[]> {
-  const text = await readConfigFile(file, 'latin1').catch((cause) => {
+  const bytes = await readConfigFile(file).catch((cause) => {
     rethrowBug(cause);
     throw new HoldfastError('IO', `cannot read the ACL file: ${messageOf(cause)}`, { cause });
   });
+  const text = bytes.toString('latin1').replace(/^\xef\xbb\xbf/, '');
+  // Keys and channels are binary, and `ACL SAVE` writes their patterns as they are. Everything else must be text.
+  decodeTextFile(Buffer.from(text.replaceAll(PATTERN, ''), 'latin1'), file);
   const users = new Map<string, User>();
   text.split('\n').forEach((line, at) => {
     const [keyword = '#', name = '', ...words] = wordsOf(line);

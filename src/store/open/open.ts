@@ -5,7 +5,7 @@ import { nextAttempt, type OpenAttempt } from '../../cluster/app/open-attempt.ts
 import { throwWithCaller } from '../../commands/call-error.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { memoryEngine } from '../../engine/memory-engine.ts';
-import { warnOfMissingValues } from '../../options/missing-values.ts';
+import { refuseMissingValues } from '../../options/missing-values.ts';
 import {
   type CheckedOptions,
   checkOpenOptions,
@@ -20,8 +20,10 @@ import { StoreEmitter } from '../monitoring/emitter.ts';
 import { Store } from '../store.ts';
 import { warnOfContainerStorage } from './container-storage.ts';
 import { OpenPromise } from './open-promise.ts';
+import { checkPeerName } from './peer-name.ts';
 import { checkPermissions } from './permissions.ts';
 import { warnOfPrivateStore } from './private-store.ts';
+import { withRealDirectory } from './real-directory.ts';
 import { warnOfRelativePaths } from './relative-paths.ts';
 
 /** Loads the code for clusters only where it is needed. */
@@ -42,7 +44,7 @@ async function peerEngine(
 async function openRemote(options: OpenOptions): Promise<Store> {
   const { checkConnectOptions, LightEngine } = await import('../../engine/light-client/engine.ts');
   const checked = checkConnectOptions(options);
-  warnOfMissingValues({ tls: OPTIONS.tls, password: OPTIONS.password }, options);
+  refuseMissingValues({ tls: OPTIONS.tls, password: OPTIONS.password }, options);
   checked.signal?.throwIfAborted();
   const events = new StoreEmitter(checked.name, checked);
   const engine =
@@ -84,7 +86,8 @@ async function openRemote(options: OpenOptions): Promise<Store> {
  * With `connect`, this process is a light client that accesses a peer's data remotely, and the promise resolves once it
  * is connected. With `redis`, the same methods run against Redis, Valkey or a Redis Cluster.
  *
- * @throws TypeError or RangeError for an unknown option or an invalid value.
+ * @throws TypeError or RangeError for an unknown option or an invalid value. That includes an explicit `undefined` for an
+ * option that protects data or access, such as `dir`, `secret` or `resp.password`.
  * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs` without progress, or `TIMEOUT` if this peer cannot catch up;
  * `IO` if the address or directory cannot be used; `FOREIGN` if the directory belongs to another cluster; `CORRUPT` if
  * a file in it is damaged and there are no other peers; `TLS` if a certificate or key cannot be used.
@@ -104,9 +107,11 @@ export function open(options: OpenOptions = {}): Promise<Store> {
 export async function openStore(options: OpenOptions, isShared: boolean): Promise<Store> {
   return Health.whileOpening(options, async () => {
     if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
-    const checked = checkOpenOptions(options);
-    checkPermissions(checked);
-    warnOfMissingValues(OPTIONS, options);
+    const given = checkOpenOptions(options);
+    refuseMissingValues(OPTIONS, options);
+    checkPermissions(given);
+    const checked = withRealDirectory(given);
+    checkPeerName(checked);
     warnOfPrivateStore(checked);
     warnOfRelativePaths(options, checked);
     const complete = await withSecretKeys(await withKeptName(checked));
@@ -118,7 +123,7 @@ export async function openStore(options: OpenOptions, isShared: boolean): Promis
 export async function openAsVisitor(options: OpenOptions): Promise<Store> {
   // The application may have a longer rollback window than the default, and an upgrade cannot be undone.
   const checked = {
-    ...checkOpenOptions(options),
+    ...withRealDirectory(checkOpenOptions(options)),
     rollbackWindowMs: HUGE,
     isVisitor: true,
   };

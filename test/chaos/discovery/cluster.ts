@@ -49,7 +49,7 @@ export interface Site {
 
 /** Returns the options with which a process finds its peers. */
 function peersOptionsOf(name: string | undefined): OpenOptions {
-  if (name === undefined) return { peers: `${DNS_NAME}:7600` };
+  if (name === undefined) return { peers: `${DNS_NAME}:7600`, autoHeal: true };
   const peers = Object.fromEntries(PODS.map((pod) => [pod, `${hostNameOf(pod)}:7600`]));
   return { name, peers, listen: '0.0.0.0:7600' };
 }

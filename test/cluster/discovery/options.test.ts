@@ -20,7 +20,7 @@ import { ROOT } from '../../support/markdown.ts';
 
 const peers = 'orders.internal:7700';
 const check = (options: OpenOptions) =>
-  checkOpenOptions({ peers, secret: 'a secret of the test', ...options });
+  checkOpenOptions({ peers, autoHeal: true, secret: 'a secret of the test', ...options });
 const onAll = (port: number) => expect.stringMatching(new RegExp(`^(\\[::\\]|0\\.0\\.0\\.0):${port}$`));
 
 describe('unnamed peers', () => {
@@ -36,6 +36,21 @@ describe('unnamed peers', () => {
     expect(settings).toMatchObject({ peerSource, listLagMs, listen: onAll(port), isDiscovered: true });
     expect(settings).toMatchObject({ voters: 3, readLeases: true });
     expect(settings.peers).toEqual([{ name: settings.self.name, address: '' }]);
+  });
+
+  test('need an explicit autoHeal if their list can change and they have no dir', () => {
+    for (const changing of [peers, '_holdfast._tcp.orders.internal', () => list]) {
+      const unset = { peers: changing, autoHeal: undefined };
+      expect(() => check(unset)).toThrow('needs autoHeal (HOLDFAST_AUTO_HEAL');
+      expect(check({ ...unset, autoHeal: false }).autoHeal).toBe(false);
+      // Release 0.1.0 publishes the same options for both, so its workers see no difference.
+      const [implicit, explicit] = [undefined, true].map((autoHeal) =>
+        check({ ...unset, dir: '/data', autoHeal }),
+      );
+      expect(explicit?.storeOptions).toEqual(implicit?.storeOptions);
+      expect(explicit?.storeOptions).not.toHaveProperty('autoHeal');
+    }
+    expect(check({ peers: list, autoHeal: undefined }).autoHeal).toBe(true);
   });
 
   test('conflict with replaceAfterMs', () => {

@@ -22,6 +22,7 @@ async function openInTest(options: OpenOptions): Promise<Store> {
   const store = await open({
     secret: 'a secret of the test',
     listLagMs: 0,
+    autoHeal: true,
     on: { unsafeClose() {} },
     ...options,
   });
@@ -96,7 +97,7 @@ test.skipIf(!has('dnsmasq') || !has('network namespaces', 'pid namespaces'))(
       "$0" --input-type=module -e "$1"`;
     const program = `
       const { open } = await import('${ROOT}dist/index.js');
-      const options = { peers: 'orders:7600', listLagMs: 0, openTimeoutMs: 30_000, on: { unsafeClose() {} } };
+      const options = { peers: 'orders:7600', autoHeal: true, listLagMs: 0, openTimeoutMs: 30_000, on: { unsafeClose() {} } };
       const stores = await Promise.all([2, 3, 4].map((i) => open({ ...options, listen: '127.0.0.' + i + ':7600' })));
       for (const store of stores) console.log(await store.incr('visits'));
       await Promise.all(stores.map((store) => store.close()));`;

@@ -14,7 +14,7 @@ import { freeAddress } from '../../support/cluster.ts';
 
 const WITHIN = { timeout: 90_000 };
 const POLL = { timeout: 20_000 };
-const COMMON = { secret: 'the secret of the test', listLagMs: 0, closeTimeoutMs: 500 };
+const COMMON = { secret: 'the secret of the test', listLagMs: 0, autoHeal: true, closeTimeoutMs: 500 };
 
 /** Starts to open a store, and records the connections that it refuses. */
 function start(options: OpenOptions) {

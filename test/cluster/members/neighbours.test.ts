@@ -19,7 +19,7 @@ async function start(options: OpenOptions): Promise<Store> {
 /** Starts an application with three discovered processes, and stores its name. Its list can be changed afterwards. */
 async function startApplication(name: string) {
   const list = await Promise.all([freeAddress(), freeAddress(), freeAddress()]);
-  const options = { peers: () => [...list], listLagMs: 0 };
+  const options = { peers: () => [...list], autoHeal: true, listLagMs: 0 };
   const [store] = await Promise.all(list.map((listen) => start({ ...options, listen })));
   await store?.set('application', name);
   return { list, options };
@@ -51,7 +51,7 @@ test.each([false, true])(
       if (!hasMetShop) catchUp();
       hasMetShop = true;
     };
-    const store = await start({ ...own, peers: () => answer, listLagMs: 0, on: { peer } });
+    const store = await start({ ...own, peers: () => answer, autoHeal: true, listLagMs: 0, on: { peer } });
     expect(await store.get('application')).toBe('blog');
   },
 );

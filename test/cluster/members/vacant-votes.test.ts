@@ -46,7 +46,7 @@ test("a worker is not ready until its directory's active process has taken the v
   using parent = temporaryDirectory();
   const [first, listen] = [await freeAddress(), await freeAddress()];
   const list = [first];
-  const options = { peers: () => list, listLagMs: 0 };
+  const options = { peers: () => list, autoHeal: true, listLagMs: 0 };
   await using bootstrapper = await open({
     ...options,
     listen: first,
@@ -107,6 +107,7 @@ test('a process whose list has shrunk to itself does not overrule the other two'
   );
   await using lone = await open({
     peers: () => list,
+    autoHeal: true,
     listen,
     listLagMs: 0,
     timeoutMs: 1_000,

@@ -36,6 +36,7 @@ class Platform {
     const on = { unlisted: warn, unsafeClose: warn, rollCall: warn, ...more.on };
     const store = await open({
       peers: () => [...this.listed],
+      autoHeal: true,
       listLagMs: 0,
       ...this.#options,
       ...more,

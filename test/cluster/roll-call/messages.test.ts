@@ -20,7 +20,7 @@ afterEach(async () => {
 });
 
 async function start(options: OpenOptions): Promise<Store> {
-  const store = await open({ listLagMs: 0, voters: 1, on: { unsafeClose() {} }, ...options });
+  const store = await open({ autoHeal: true, listLagMs: 0, voters: 1, on: { unsafeClose() {} }, ...options });
   stores.push(store);
   return store;
 }

@@ -24,12 +24,16 @@ const addressOf = (store: Store) => `127.0.0.1:${store.respAddress?.port}`;
 function refusalOf(store: Store, tls: OpenOptions['tls']): Promise<unknown> {
   const ending = new AbortController();
   const on = { refused: (event: unknown) => ending.abort(event) };
-  return open({ connect: addressOf(store), tls, on, signal: ending.signal }).catch((event) => event);
+  return open({ connect: addressOf(store), ...(tls && { tls }), on, signal: ending.signal }).catch(
+    (event) => event,
+  );
 }
 
 describe('the port for Redis clients with TLS', WITHIN, () => {
   it('serves ioredis: pipelines, large values and blocked clients', async () => {
-    await using store = await open({ resp: { port: 0, tls: { ...server, caFile: undefined } } });
+    await using store = await open({
+      resp: { port: 0, tls: { certFile: server.certFile, keyFile: server.keyFile } },
+    });
     const redis = new Redis({ ...portOf(store), tls: { ca: pemOf(server).ca }, retryStrategy: () => null });
     const counts = await Promise.all(Array.from({ length: 2_000 }, () => redis.incr('n')));
     expect(counts).toEqual(counts.map((_, i) => i + 1));

@@ -16,7 +16,7 @@ const tls = authority.issue();
 const pem = pemOf(tls);
 const keyLine = pem.key.split('\n')[2] ?? '';
 const peers = { main: '127.0.0.1:0' };
-const checking = (options: object) => () => checkOpenOptions(options);
+const checking = (options: object) => () => checkOpenOptions({ autoHeal: true, ...options });
 
 function fileWith(text: string): string {
   const path = join(dir, 'written');

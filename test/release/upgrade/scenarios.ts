@@ -195,8 +195,9 @@ export async function refuseNewerData(older: Release, newer: Release, step: Step
   });
   await step(`expect VERSION from ${older.label}`, async () => {
     const files = filesOf(home.path);
-    for (const dir of [options.dir, undefined])
-      await assert.rejects(withStore(older, { ...options, dir }, write), { code: 'VERSION' });
+    const { dir, ...inMemory } = options;
+    for (const given of [options, inMemory])
+      await assert.rejects(withStore(older, given, write), { code: 'VERSION' });
     assert.deepEqual(filesOf(home.path), files);
   });
 }

@@ -178,7 +178,8 @@ test('a replica is no sentinel, and a member forwards for a leader without a por
 test.runIf(has('openssl'))('clients with TLS are only sent to ports with TLS', async () => {
   using dir = temporaryDirectory();
   const files = new Authority(dir.path).issue({ names: LOCAL_NAMES });
-  await using cluster = await openPeers({ resp: { tls: { ...files, caFile: undefined } } });
+  const { caFile, ...own } = files;
+  await using cluster = await openPeers({ resp: { tls: own } });
   await cluster.stop('a');
   const plain = await cluster.start('a', { resp: { port: 0 } });
   await allKnow(cluster, 3);

@@ -102,6 +102,7 @@ export class Deployment {
     const { peerKind, slot, slots, alias } = this.specOf(peer);
     const shared = {
       name: peer.name,
+      autoHeal: true,
       replica: peerKind === 'replica',
       listen: this.#addresses.get(peer),
       zone: this.placeOf(peer).zone,

@@ -76,7 +76,7 @@ describe.runIf(has('openssl'))('the text for Prometheus', () => {
       tls: new Authority(dir.path).issue(),
     });
     await cluster.start('copy', { replica: true });
-    await using single = await open({ name: 'a "b"\n\\', resp: { port: 0 } });
+    await using single = await open({ name: 'a "b"\\', resp: { port: 0 } });
     await using saved = await open({
       name: 'saved',
       backup: { archive: dir.path },

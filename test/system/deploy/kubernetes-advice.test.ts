@@ -15,7 +15,7 @@ afterAll(() => void vi.unstubAllEnvs());
 function reasonOfWaiting(options: OpenOptions, part: string): Promise<unknown> {
   const opening = new AbortController();
   const on = { waiting: ({ reason }: { reason: string }) => reason.includes(part) && opening.abort(reason) };
-  return open({ ...options, signal: opening.signal, on }).catch((reason) => reason);
+  return open({ autoHeal: true, ...options, signal: opening.signal, on }).catch((reason) => reason);
 }
 
 async function problemsOf(store: Store): Promise<Record<string, string>> {
@@ -88,6 +88,7 @@ test.concurrent('most votes in one zone cause a warning, which affects neither r
     started.push(listen);
     const store = await open({
       peers: () => started,
+      autoHeal: true,
       listen,
       zone,
       listLagMs: 0,
