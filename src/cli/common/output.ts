@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { codeOf } from '../../base/kinds.ts';
-import { printable } from '../../base/printable.ts';
+import { printable, printableLines } from '../../base/printable.ts';
 import { EXIT } from './failure.ts';
 import { clearProgressLine } from './progress.ts';
 
@@ -31,10 +31,10 @@ export function isClosedPipe(error: unknown): boolean {
   return error instanceof Error && codeOf(error.cause) === 'EPIPE';
 }
 
-/** Prints a line to stdout. */
+/** Prints a line to stdout. It can contain keys and names, so control characters are escaped. */
 export function printLine(text: string): void {
   clearProgressLine();
-  if (!gone) process.stdout.write(`${text}\n`);
+  if (!gone) process.stdout.write(`${printableLines(text)}\n`);
 }
 
 /**
@@ -44,7 +44,7 @@ export function printLine(text: string): void {
 export async function printAll(chunks: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
   for await (const chunk of chunks) {
     if (gone) return;
-    if (process.stdout.write(chunk)) continue;
+    if (process.stdout.write(printableLines(chunk))) continue;
     await once(process.stdout, 'drain', { signal }).catch((error) => {
       if (!gone) throw error;
     });

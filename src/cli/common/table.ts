@@ -1,10 +1,11 @@
 import Table from 'cli-table3';
+import { printable, printableLines } from '../../base/printable.ts';
 import type { ListedEntry } from '../../cluster/members/log-listing.ts';
 
 type Alignment = 'left' | 'right';
 const NO_RULES = { mid: '', 'left-mid': '', 'mid-mid': '', 'right-mid': '' };
 
-/** Formats a table without lines between rows. */
+/** Formats a table without lines between rows. Only the last column may have line breaks, so that no name can add a row. */
 export function tableOf(
   rows: readonly (readonly (string | number)[])[],
   { head, align = [] }: { head?: string[]; align?: Alignment[] } = {},
@@ -15,7 +16,8 @@ export function tableOf(
     colAligns: align,
     ...(head && { head }),
   });
-  for (const row of rows) table.push([...row]);
+  for (const row of rows)
+    table.push(row.map((cell, at) => (at === row.length - 1 ? printableLines : printable)(String(cell))));
   return table.toString();
 }
 

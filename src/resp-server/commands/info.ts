@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { hostname, machine, release, type } from 'node:os';
+import { printable } from '../../base/printable.ts';
 import { keyId } from '../../commands/arguments.ts';
 import { inspectBlocking } from '../../commands/blocking/blocking-request.ts';
 import { wallMsOf } from '../../native/keyspace-clock.ts';
@@ -264,7 +265,9 @@ export async function infoText(
   const texts = chosen.map(async ([title, section]) => {
     const fields = await section(server, status, client, names);
     if (fields === undefined) return [];
-    const lines = withDefaults(title, fields).map(([name, value]) => `${name}:${value}\r\n`);
+    const lines = withDefaults(title, fields).map(
+      ([name, value]) => `${name}:${printable(String(value))}\r\n`,
+    );
     return `# ${title}\r\n${lines.join('')}`;
   });
   return (await Promise.all(texts)).flat().join('\r\n');

@@ -78,7 +78,7 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
     const line = printable(text);
     const fields = detail instanceof HoldfastError ? { code: detail.code, message: detail.message } : detail;
     // A console would print each field on its own line.
-    if (logger instanceof Console) logger[level](`[${store}] ${line}`);
+    if (logger instanceof Console) logger[level](`[${printable(store)}] ${line}`);
     else await logger[level]({ store, event, ...fields }, line);
   }
 }
