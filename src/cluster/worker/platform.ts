@@ -11,6 +11,7 @@ import type { WorkerSetup } from '../protocol.ts';
 import { type Platform, processPlatform } from '../shard/platform.ts';
 import { directorySocketOf } from '../sharing/directory-socket.ts';
 import { identityOptionsOf } from '../sharing/settings.ts';
+import { refuseRedisFiles } from './redis-files.ts';
 import { SubscriberCounts } from './subscriber-counts.ts';
 
 /** The connections of one process. */
@@ -31,6 +32,12 @@ export interface WorkerPlatform extends Platform {
   servedTime(...parts: ConstructorParameters<typeof ServedTime>): Pick<ServedTime, 'served' | 'close'>;
 }
 
+function openIdentity(settings: WorkerSettings): Identity | undefined {
+  if (settings.dir === undefined) return undefined;
+  refuseRedisFiles(settings.dir, settings);
+  return Identity.open(settings.dir, identityOptionsOf(settings));
+}
+
 /** Returns the real clocks, sockets, DNS and files. */
 export const workerPlatformOf = ({ settings }: WorkerSetup): WorkerPlatform => ({
   ...(settings.copies === undefined ? processPlatform : partialModePlatform),
@@ -40,7 +47,7 @@ export const workerPlatformOf = ({ settings }: WorkerSetup): WorkerPlatform => (
   checkCanListen,
   link: (options) => new Link(options),
   subscribers: (...parts) => new SubscriberCounts(...parts),
-  openIdentity: (own) => (own.dir === undefined ? undefined : Identity.open(own.dir, identityOptionsOf(own))),
+  openIdentity,
   newIncarnation: newId,
   servedTime: (...parts) => new ServedTime(...parts),
 });

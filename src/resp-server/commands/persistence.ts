@@ -1,8 +1,12 @@
 /** `SAVE`, `SHUTDOWN` and related commands, and the section `Persistence` of `INFO`. */
 
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { logBug } from '../../base/bugs.ts';
+import { logBug, rethrowBug } from '../../base/bugs.ts';
+import { printable } from '../../base/printable.ts';
 import { native } from '../../native/addon.ts';
+import { shellWord } from '../../platform/shell-word.ts';
+import { isOwnRdbFile } from '../../rdb/own-file.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import { errorOfLine } from '../../resp/codec/reply.ts';
 import type { StoreStatus } from '../../status/status.ts';
@@ -14,21 +18,42 @@ const SHUTDOWN_OPTIONS = ['SAVE', 'NOSAVE', 'NOW', 'FORCE', 'ABORT'];
 
 const seconds = (ms: number): number => Math.floor(ms / 1000);
 
-/** Throws at once if the save cannot start. Clients cannot change the path. */
-function startSave(server: ServerContext): Promise<void> {
+/** The two stages of a save. If `begun` rejects, so does `done`. */
+interface Save {
+  readonly begun: Promise<void>;
+  readonly done: Promise<void>;
+}
+
+/** Throws at once if there is no directory, or a save is running. Clients cannot change the path. */
+function startSave(server: ServerContext): Save {
   const [dir, file = ''] = ['dir', 'dbfilename'].map((name) => server.settings.get(name));
   if (!dir) {
     throw errorOfLine(`ERR there is no directory for ${file}: set the dir option, or call store.save(path)`);
   }
-  if (server.counters.add('runningSaves', 1) === 1) return writeDump(server, join(dir, file));
+  if (server.counters.add('runningSaves', 1) === 1) {
+    const path = join(dir, file);
+    const begun = refuseForeignDump(path);
+    return { begun, done: writeDump(server, path, begun) };
+  }
   server.counters.add('runningSaves', -1);
   throw errorOfLine('ERR Background save already in progress');
 }
 
-async function writeDump(server: ServerContext, path: string): Promise<void> {
+/** A store may run in Redis's former directory, where that file is the only copy of Redis's data. */
+async function refuseForeignDump(path: string): Promise<void> {
+  // The save itself reports a path that is unusable.
+  const stats = await stat(path).catch(rethrowBug);
+  if (!stats?.isFile() || (await isOwnRdbFile(path))) return;
+  const move = `mv -n ${shellWord(path)} ${shellWord(`${path}.redis`)}`;
+  const text = `ERR ${path} was not written by holdfast, so a save does not replace it. Move it away first: \`${move}\``;
+  throw errorOfLine(printable(`${text}. If its keys were never imported, see holdfast rdb restore --help`));
+}
+
+async function writeDump(server: ServerContext, path: string, begun: Promise<void>): Promise<void> {
   const { counters, nowMs } = server;
   counters.set('saveStartedAtMs', Math.floor(nowMs()));
   try {
+    await begun;
     const changes = shardTotals(server)('changes');
     await server.store.save(path);
     counters.set('savedChanges', changes);
@@ -44,10 +69,12 @@ async function writeDump(server: ServerContext, path: string): Promise<void> {
   }
 }
 
-function saveInBackground(argv: readonly Buffer[], _: Client, server: ServerContext): string {
+async function saveInBackground(argv: readonly Buffer[], _: Client, server: ServerContext): Promise<string> {
   if (argv.length > 2 || (argv.length === 2 && nameOf(argv[1]) !== 'SCHEDULE')) return SYNTAX_ERROR;
-  // INFO reports a failure.
-  startSave(server).catch(logBug);
+  const { begun, done } = startSave(server);
+  // INFO reports a later failure.
+  done.catch(logBug);
+  await begun;
   return encode.status('Background saving started');
 }
 
@@ -71,7 +98,7 @@ async function shutdown(argv: readonly Buffer[], client: Client, server: ServerC
   if (conflicts || [...options].some((option) => !SHUTDOWN_OPTIONS.includes(option))) return SYNTAX_ERROR;
   if (options.has('ABORT')) return encode.error('ERR No shutdown in progress.');
   try {
-    if (options.has('SAVE')) await startSave(server);
+    if (options.has('SAVE')) await startSave(server).done;
   } catch (error) {
     if (!options.has('FORCE')) throw error;
     logBug(error);
@@ -87,7 +114,7 @@ async function shutdown(argv: readonly Buffer[], client: Client, server: ServerC
 
 /** The commands of this file. */
 export const PERSISTENCE: CommandTable = {
-  SAVE: (_, __, server) => startSave(server).then(() => encode.OK),
+  SAVE: (_, __, server) => startSave(server).done.then(() => encode.OK),
   BGSAVE: saveInBackground,
   BGREWRITEAOF: compactLogs,
   LASTSAVE: (_, __, server) => encode.integer(lastSaveSeconds(server)),
