@@ -4,7 +4,7 @@ import { isBug } from '../base/bugs.ts';
 import { HoldfastError, internalError } from '../base/errors.ts';
 import { systemError } from '../base/system-error.ts';
 import type { NativeDiskFailure } from '../native/addon-disk.ts';
-import { corrupt, fileError, movedError, newerFormat } from './durable-file.ts';
+import { COPY_AGAIN, corrupt, fileError, movedError, newerFormat } from './durable-file.ts';
 
 /** Returns the error that the application sees. */
 export function diskError({ failure, path, text, number }: NativeDiskFailure): HoldfastError {
@@ -14,7 +14,7 @@ export function diskError({ failure, path, text, number }: NativeDiskFailure): H
     case 'newerFormat':
       return newerFormat(path, number);
     case 'foreign':
-      return new HoldfastError('FOREIGN', `${path} belongs to ${text}`);
+      return new HoldfastError('FOREIGN', `${path} belongs to ${text}. ${COPY_AGAIN}`);
     case 'io':
       return fileError(text, path, systemError(number, text === 'sync' ? 'fdatasync' : text));
     case 'moved':

@@ -62,6 +62,9 @@ const SALVAGE =
 /** Newer log files survive the unpacking, and `holdfast recover` would bring their writes back. */
 const UNPACKED =
   'If you have unpacked a backup over existing files, unpack it into an empty directory instead';
+/** The remedy for a directory with the files of two stores. */
+export const COPY_AGAIN =
+  'If you have copied a backup over existing files, stop all processes that use the directory, move its contents aside, and copy the backup again';
 const ADVICE = `no file was changed. ${UNPACKED}. Otherwise restore this file, or ${GO_ON}`;
 
 /** A file of a data directory is damaged or missing. */
@@ -198,6 +201,12 @@ export function movedError(path: string): HoldfastError {
     text,
     `. Close the store, bring back the directory and open it again, or ${GO_ON}`,
   );
+}
+
+/** Creates the error for a directory into which another store's files were copied while this store was open. */
+export function overwrittenError(dir: string): HoldfastError {
+  const text = `${dir} was removed, moved or replaced while the store was open, and now has another store's identity, so new writes would be lost`;
+  return new MovedError('IO', text, `. ${COPY_AGAIN}`);
 }
 
 /**

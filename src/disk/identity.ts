@@ -16,6 +16,7 @@ import { clearTimeout, setTimeout } from '../base/timers.ts';
 import { native } from '../native/addon.ts';
 import type { LogPosition } from '../native/addon-disk.ts';
 import { retryWhileBusySync } from '../platform/files.ts';
+import { shellWord } from '../platform/shell-word.ts';
 import { readBootId } from '../platform/system.ts';
 import {
   type FirstShardRecovery,
@@ -23,7 +24,7 @@ import {
   memberIdOf,
   type PlacementTable,
 } from '../raft/configuration.ts';
-import type { Term, Timers } from '../raft/types.ts';
+import type { MemberId, Term, Timers } from '../raft/types.ts';
 import type { ArchiveOrigin } from './archive-origin.ts';
 import { type BootstrapLimits, differingLimit } from './bootstrap-limits.ts';
 import {
@@ -55,6 +56,8 @@ import { IDENTITY_FILE, refuseUnknownNames } from './needed-files.ts';
 export const RECOVERY_STAGING = 'recovering';
 /** See `rescue-file.ts`. */
 export const RESCUE_FILE = 'rescue';
+/** Begins the name of a rescue file that a later one has displaced, and that has writes which the later one is missing. */
+export const EARLIER_RESCUE = 'earlier-rescue-';
 
 /** The bootstrap record: what the peers agreed on when the cluster was bootstrapped. Only `historyId` is added later. */
 export interface BootstrapRecord {
@@ -154,6 +157,7 @@ interface IdentityRecord {
 
 const FORMAT = 1;
 const shardName = /^shard-[0-9]+$/;
+const earlierRescueName = new RegExp(`^${EARLIER_RESCUE}[0-9]+$`);
 
 /** Returns the names of the identity, the rescue file and the shards in a data directory, which need not exist. */
 export function storeFiles(dir: string): string[] {
@@ -183,6 +187,12 @@ export function hasIdentity(dir: string): boolean {
 /** Whether the identity file of a data directory is missing or damaged. Throws `IO` if it cannot be read. */
 export function isIdentityDamaged(dir: string): boolean {
   return unlessCorrupt(() => readName(dir)) === undefined;
+}
+
+/** Whether the identity file of a data directory is intact, but is not that of the member `id`. */
+export function isOtherIdentity(dir: string, id: MemberId): boolean {
+  const found = attempt(() => readRecord(join(dir, IDENTITY_FILE)));
+  return found !== undefined && memberIdOf(found.incarnation) !== id;
 }
 
 /** Whether a data directory has a rescue file, and so refuses every start until `holdfast recover` has run. */
@@ -600,7 +610,15 @@ function refuseUnfinishedRecovery(dir: string): void {
 /** Tells the operator what to do about a rescue file. */
 export function rescueAdvice(dir: string): string {
   const text = `The data in memory was saved in ${join(dir, RESCUE_FILE)}`;
-  return `${text}: stop the application, run \`holdfast recover ${dir}\`, and start it again`;
+  const advice = `${text}: stop the application, run \`holdfast recover ${shellWord(dir)}\`, and start it again`;
+  const earlier = (attempt(() => readdirSync(dir)) ?? []).filter((name) => earlierRescueName.test(name));
+  return [advice, ...earlier.map((name) => earlierRescueAdvice(join(dir, name)))].join('. ');
+}
+
+function earlierRescueAdvice(path: string): string {
+  const [file, store, copy] = [path, `${path}-store`, join(`${path}-store`, RESCUE_FILE)].map(shellWord);
+  const command = `mkdir ${store} && mv ${file} ${copy} && holdfast recover ${store}`;
+  return `The earlier rescue file ${path} may have other writes. To make a separate store of it, run \`${command}\``;
 }
 
 /** Even logs that look intact may be older than the rescue file, and new writes would make the two diverge (rule S11). */

@@ -7,7 +7,8 @@ import { attempt, isBug, logBug, rethrowBug } from '../../base/bugs.ts';
 import { HoldfastError, internalError } from '../../base/errors.ts';
 import { codeOf, messageOf } from '../../base/kinds.ts';
 import { deferred, delay } from '../../base/wait.ts';
-import type { StoredIdentity } from '../../disk/identity.ts';
+import { overwrittenError } from '../../disk/durable-file.ts';
+import { isOtherIdentity, type StoredIdentity } from '../../disk/identity.ts';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.ts';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.ts';
 import type { MemberId } from '../../raft/types.ts';
@@ -310,7 +311,18 @@ export class Peer {
   /** Returns whether the directory is intact, and this process is settled in it. */
   #restoreFiles(): boolean {
     if (this.#rescued || this.state.isIn('closing', 'promoting', 'handingOver', 'withdrawn')) return false;
+    // A repair would only mix our files with those of the other store, and the next start would refuse both (rule I8).
+    if (this.#isOverwritten) {
+      this.#fault(failureOf(overwrittenError(this.#options.dir ?? '')));
+      return false;
+    }
     return attempt(() => this.directory?.restoreFiles(() => this.link.tell('restoreIdentity'))) === true;
+  }
+
+  /** Whether this is the active process, but someone has copied another store's files into its directory. */
+  get #isOverwritten(): boolean {
+    const { dir } = this.#options;
+    return dir !== undefined && this.id !== 0 && this.state.isIn('active') && isOtherIdentity(dir, this.id);
   }
 
   /** Makes this process a standby, and releases the lock, if a standby should have it instead (rules W7, W9, I7). */
@@ -441,7 +453,7 @@ export class Peer {
   }
 
   #needsRescue(fault: Fault): boolean {
-    return isDamage(fault) && this.hasOnlyCopy && this.directory?.isInPlace === true;
+    return isDamage(fault) && this.hasOnlyCopy && this.directory?.isInPlace === true && !this.#isOverwritten;
   }
 
   /** Pending calls keep waiting meanwhile, because an unhandled rejection would end the process too. */

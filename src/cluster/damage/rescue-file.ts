@@ -9,7 +9,8 @@ import { attempt } from '../../base/bugs.ts';
 import { digestOf } from '../../base/digest.ts';
 import { parseJson } from '../../base/json-shape.ts';
 import { fileError, isPresent, newerFormat } from '../../disk/durable-file.ts';
-import { RESCUE_FILE, type StoredIdentity } from '../../disk/identity.ts';
+import { EARLIER_RESCUE, RESCUE_FILE, type StoredIdentity } from '../../disk/identity.ts';
+import { native } from '../../native/addon.ts';
 import { fsyncDirectory, removeLeftover, rename } from '../../platform/files.ts';
 import { ofFile, writeAll } from '../../platform/new-file.ts';
 import { openPrivate, openPrivateSync } from '../../platform/private-files.ts';
@@ -80,12 +81,28 @@ export function* readRescued(dir: string, shard?: RescuedShard): Generator<Buffe
   }
 }
 
-/** Replaces the rescue file atomically. `onProgress` receives the bytes written so far, and may throw to abort. */
+/** Gives the rescue file, if there is one, a name that no later rescue replaces. */
+async function keepEarlier(dir: string): Promise<void> {
+  const path = rescuePath(dir);
+  if (!isPresent(path)) return;
+  const kept = join(dir, `${EARLIER_RESCUE}${Math.floor(native.wallMs())}`);
+  await ofFile(path, () => rename(path, kept).then(() => fsyncDirectory(dir)));
+}
+
+/** Options of {@link writeRescue}. */
+interface RescueOptions {
+  /** Whether the new file has all the writes of the existing one. Otherwise that one is kept under another name. */
+  readonly includesEarlier: boolean;
+  /** Receives the bytes written so far, and may throw to abort. */
+  readonly onProgress: (bytes: number) => void;
+}
+
+/** Writes the rescue file, which appears only once it is complete. */
 export async function writeRescue(
   dir: string,
   { name, bootstrap, members }: Omit<RescueRecord, 'shards'>,
   snapshots: readonly ShardSnapshot[],
-  onProgress: (bytes: number) => void,
+  { includesEarlier, onProgress }: RescueOptions,
 ): Promise<void> {
   async function* content(): AsyncGenerator<Uint8Array> {
     const shards: RescuedShard[] = [];
@@ -105,7 +122,10 @@ export async function writeRescue(
     );
   }
   // Unlike other drafts, this one is not written again if a clean-up of `*.tmp` deletes it.
-  await publishChunks(content(), `${rescuePath(dir)}-draft`, rescuePath(dir));
+  await publishChunks(content(), `${rescuePath(dir)}-draft`, rescuePath(dir), async () => {
+    if (!includesEarlier) await keepEarlier(dir);
+    return true;
+  });
 }
 
 /** Writes the private file `draft`, and durably renames it to `path` if it `isValid`. Resolves to whether it was. */

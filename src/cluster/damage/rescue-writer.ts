@@ -58,6 +58,13 @@ interface OwnSnapshot extends ShardSnapshot {
   readonly history: LogHistory;
 }
 
+/** The snapshot that goes into the rescue file. */
+interface ChosenSnapshot extends ShardSnapshot {
+  readonly isOwn: boolean;
+  /** Whether it has all entries that the existing rescue file has for its shard. */
+  readonly includesSaved: boolean;
+}
+
 /**
  * Prefers the `saved` shard only if it includes all that this process has applied. Its index is not enough (rule P6): the
  * file may be that of an earlier fault, which someone has put back after the store had continued without it.
@@ -66,11 +73,15 @@ async function newerOf(
   dir: string,
   own: OwnSnapshot,
   saved: RescuedShard | undefined,
-): Promise<ShardSnapshot> {
-  if (saved === undefined) return own;
-  const history = await rescuedHistory(dir, saved);
-  if (history === undefined || !includes(history, endOf(own.history))) return own;
-  return { entryId: saved.entryId, chunks: readRescued(dir, saved) };
+): Promise<ChosenSnapshot> {
+  const history = saved && (await rescuedHistory(dir, saved));
+  if (saved && history && includes(history, endOf(own.history)))
+    return { entryId: saved.entryId, chunks: readRescued(dir, saved), isOwn: false, includesSaved: true };
+  return {
+    ...own,
+    isOwn: true,
+    includesSaved: history !== undefined && includes(own.history, endOf(history)),
+  };
 }
 
 export class RescueWriter {
@@ -111,14 +122,17 @@ export class RescueWriter {
     const previous = readRescue(dir);
     const saved = previous?.bootstrap.clusterId === bootstrap.clusterId ? previous.shards : [];
     const snapshots = await Promise.all(own.map((snapshot, shard) => newerOf(dir, snapshot, saved[shard])));
-    if (snapshots.every((snapshot, shard) => snapshot !== own[shard])) return;
+    if (!snapshots.some(({ isOwn }) => isOwn)) return;
     // The directory may have been emptied and filled with another store, which a rescue file would keep from starting
     // (rule I8). A backup of this store has the same `logId`, even if it predates a recovery.
     const found = attempt(() => readBootstrap(dir));
     if (found !== undefined && found.logId !== bootstrap.logId) throw movedError(dir);
-    await writeRescue(dir, source.member, snapshots, (bytes) => {
-      if (this.#isClosed) throw storeClosed();
-      this.progress = { bytes };
+    await writeRescue(dir, source.member, snapshots, {
+      includesEarlier: snapshots.every(({ includesSaved }) => includesSaved),
+      onProgress: (bytes) => {
+        if (this.#isClosed) throw storeClosed();
+        this.progress = { bytes };
+      },
     });
   }
 

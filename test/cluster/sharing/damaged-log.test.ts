@@ -1,4 +1,5 @@
 /** While a process has the data in memory, damaged log files do not lose it (rules S10 and S11). */
+import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,6 +9,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { readRescue } from '../../../dist/cluster/damage/rescue-file.js';
 import { readIdentity } from '../../../dist/disk/identity.js';
 import { LogFile } from '../../../dist/disk/log-file.js';
+import { followAdvice } from '../../cli/advice.ts';
 import { run } from '../../cli/run-cli.ts';
 import { HARMS, segmentsIn } from '../../disk/harms.ts';
 import { variants } from '../../support/effort.ts';
@@ -134,6 +136,52 @@ test.each([
   await expectKeys({ dir: workers.dir });
 });
 
+test.each(variants([['deleted', 'always']], [['truncated', 'everysec']]) as [keyof typeof HARMS, 'always'][])(
+  'a standby takes over a log whose watermark was %s just before a kill (%s)',
+  async (how, fsync) => {
+    await using workers = new Workers({ fsync });
+    const { dir } = workers;
+    const active = await workers.start();
+    {
+      await using standby = await open({ dir, fsync, on: { fault() {} } });
+      await fill(standby);
+      active.signal('SIGSTOP');
+      HARMS[how](join(dir, 'shard-0/watermark'));
+      await workers.end(active, 'kill');
+      await standby.set('promoted', 'v');
+    }
+    await expectKeys({ dir });
+  },
+);
+
+test('a standby does not take a truncated log without a watermark for a complete one', async () => {
+  await using workers = new Workers();
+  const { dir } = workers;
+  const files = () => [join(dir, 'shard-0/watermark'), ...segmentsIn(dir)];
+  expect(await crash(workers, () => files().forEach(HARMS.truncated))).toMatchObject({ code: 'CORRUPT' });
+  await recover(dir);
+  await expectKeys({ dir });
+});
+
+test.each(['running', 'closing'])(
+  'a %s store stops when a backup of another store is copied over its files',
+  async (phase) => {
+    await using workers = new Workers();
+    const { dir } = workers;
+    await open({ dir: `${dir}-backup` }).then((other) => fill(other).finally(() => other.close()));
+    const faults: string[] = [];
+    await using store = await open({ dir, on: { fault: ({ message }) => faults.push(message) } });
+    execFileSync('cp', ['-r', `${dir}-backup/.`, dir]);
+    if (phase === 'closing') await store.close();
+    await expect.poll(() => faults, SOON).toEqual([expect.stringContaining('copy the backup again')]);
+    await expect(store.set('k', 'lost')).rejects.toThrow();
+    await store.close();
+    rmSync(dir, { recursive: true });
+    execFileSync('cp', ['-r', `${dir}-backup/.`, dir]);
+    await expectKeys({ dir });
+  },
+);
+
 test('close() outlasts a shortage of descriptors, even with a tiny closeTimeoutMs', async () => {
   await using workers = new Workers({ closeTimeoutMs: 1 });
   const worker = await workers.start();
@@ -247,6 +295,7 @@ describe('a rescue file', () => {
       indexes.add(readRescue(workers.dir)?.shards[0]?.entryId.index);
     }
     expect(indexes.size).toBe(isLaterLast ? 2 : 1);
+    expect(readdirSync(workers.dir).join()).not.toContain('earlier-rescue');
     await recover(workers.dir);
     await expectKeys({ dir: workers.dir });
   });
@@ -295,16 +344,19 @@ describe('a rescue file', () => {
     },
   );
 
-  test('that returns to a running store gives way to the memory of a standby', async () => {
+  test('that returns to a running store gives way to the memory of a standby, and is kept', async () => {
     await using workers = new Workers();
     const { dir } = workers;
     await setRescueAside(workers);
-    await crash(workers, () => {
+    const { message } = await crash(workers, () => {
       renameSync(`${dir}-rescue`, join(dir, 'rescue'));
       deleteSegments(workers)();
     });
     await recover(dir);
     await expectKeys({ dir });
+    await followAdvice(message, 'mkdir');
+    const earlier = readdirSync(dir).filter((name) => name.startsWith('earlier-rescue-'));
+    await expectKeys({ dir: join(dir, ...earlier) }, 'rescued');
   });
 
   test('that cannot be written is reported by the fault', async () => {
