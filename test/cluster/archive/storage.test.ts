@@ -13,6 +13,8 @@ import { pathToFileURL } from 'node:url';
 import { inspect, promisify } from 'node:util';
 import { open } from 'holdfast';
 import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Objects } from '../../../dist/cluster/archive/objects.js';
+import { probe } from '../../../dist/cluster/archive/probe.js';
 import { Calls } from '../../../dist/cluster/archive/storage/calls.js';
 import { openStorage } from '../../../dist/cluster/archive/storage/index.js';
 import type { ObjectStorage } from '../../../dist/cluster/archive/storage/storage.js';
@@ -505,6 +507,66 @@ describe('an S3 server', () => {
     const storage = await opened(options);
     for (const name of ['a/1', 'a/2']) await storage.put(name, ONE);
     expect(regions).toEqual([first, 'eu-west-1', 'eu-west-1']);
+  });
+
+  test('at an endpoint gets the region of the profile or the default, never that of an EC2 instance', async () => {
+    const asked: unknown[] = [];
+    const metadata = await serve((response, { url }) => response.end(asked.push(url) && 'eu-north-1'));
+    const config = join(newDirectory(), 'config');
+    fs.writeFileSync(config, '[default]\nregion=ap-south-1\n');
+    setEnv({ AWS_EC2_METADATA_SERVICE_ENDPOINT: metadata.options.endpoint });
+    setEnv({ AWS_EC2_METADATA_DISABLED: undefined });
+    const { options } = await serve((response, { headers }) =>
+      response.end(headers.authorization?.split('/')[2]),
+    );
+    expect([String(await (await opened(options)).get('a/1')), asked]).toEqual(['us-east-1', []]);
+    setEnv({ AWS_CONFIG_FILE: config });
+    expect(String(await (await opened(options)).get('a/1'))).toBe('ap-south-1');
+  });
+
+  test('that accepts one write per second to an object, as R2 does, passes the probe', async () => {
+    let writtenAtMs: number | undefined;
+    let refusals = 0;
+    const { options } = await serve((response, { method, url }) => {
+      const listed = '<IsTruncated>false</IsTruncated><Contents><Key>production/probes/1</Key></Contents>';
+      if (method === 'GET')
+        return response.end(
+          url?.includes('list-type') ? `<ListBucketResult>${listed}</ListBucketResult>` : 'first',
+        );
+      // The SDK retries once after a random pause, which is only sometimes long enough.
+      const isEarly =
+        writtenAtMs !== undefined && (refusals++ % 3 < 2 || performance.now() - writtenAtMs < 1_000);
+      if (isEarly) return refuse(response, 429, 'TooManyRequests');
+      const exists = writtenAtMs !== undefined;
+      writtenAtMs = performance.now();
+      return exists && method === 'PUT' ? refuse(response, 412, 'PreconditionFailed') : response.end();
+    });
+    const probed = await probe(new Objects(await opened(options), options.archive, ''), '1');
+    expect(probed).toMatchObject({ refusal: undefined, deleteError: undefined });
+  });
+
+  test('is reached through the proxy of NODE_USE_ENV_PROXY, also by a store and with a large object', async () => {
+    const direct = await serve((response) => refuse(response, 403, 'NotThroughTheProxy'));
+    const proxy = await serve((response, request) =>
+      request.on('end', () =>
+        request.method === 'PUT' ? response.end() : refuse(response, 403, 'SeenByTheProxy'),
+      ),
+    );
+    const url = proxy.options.endpoint;
+    setEnv({
+      NODE_USE_ENV_PROXY: '1',
+      HTTP_PROXY: url,
+      http_proxy: url,
+      NO_PROXY: undefined,
+      no_proxy: undefined,
+    });
+    const options = JSON.stringify(direct.options);
+    const { stdout } = await runProgram(`const storage = await openStorage(${options});
+      console.log(await storage.put('a/1', Buffer.alloc(3_000_000)));
+      storage.close();
+      const { open } = await import('holdfast');
+      await open({ backup: ${options} }).catch(({ message }) => console.log(message));`);
+    expect(stdout).toMatch(/^true\n.*SeenByTheProxy/);
   });
 
   test('without TLS causes an error that suggests a fix for an https endpoint', async () => {

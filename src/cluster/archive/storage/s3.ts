@@ -1,10 +1,13 @@
 /** An archive in an S3 bucket, on Amazon or on a compatible server. */
 import { createHash, getFips } from 'node:crypto';
+import http from 'node:http';
+import https from 'node:https';
 import type { Readable } from 'node:stream';
 import type * as Sdk from '@aws-sdk/client-s3';
 import { HoldfastError, REDACTED } from '../../../base/errors.ts';
 import { messageOf } from '../../../base/kinds.ts';
 import { shortageOf } from '../../../base/shortage.ts';
+import { deferred, within } from '../../../base/wait.ts';
 import type { BucketLocation } from '../../../options/archive-location.ts';
 import type { StorageOptions } from '../../../options/backup.ts';
 import { type Call, Calls } from './calls.ts';
@@ -29,6 +32,10 @@ const SDK_ATTEMPTS = 2;
 /** How many times a put is attempted while other requests write or delete the same object. */
 const PUT_ATTEMPTS = 4;
 const DELETES_AT_ONCE = 8;
+/** R2 accepts one write per second to an object, and answers a further one with status 429. */
+const SAME_OBJECT_PAUSE_MS = 1_100;
+/** The SDK's settings for the agents that it creates itself. */
+const AGENT_OPTIONS = { keepAlive: true, maxSockets: 50 } as const;
 /** Each listing page counts as at least this many entries, so that endless empty pages also hit the limit. */
 const PAGE_ENTRIES_MIN = 250;
 /** The size limit of a listing or an error. A page has 1,000 keys of at most 1,024 bytes, which XML can make six times as long. */
@@ -55,7 +62,8 @@ export async function openBucket(
   });
   // A shortage of descriptors can hide the version from the first check. By now, an old SDK has loaded its package.json.
   checkSdk(options.archive);
-  return new S3Storage(sdk, location, options, timeoutMs, listedMax);
+  const region = options.region ?? (options.endpoint === undefined ? undefined : await localRegion(sdk));
+  return new S3Storage(sdk, location, { ...options, region }, timeoutMs, listedMax);
 }
 
 class S3Storage implements ObjectStorage {
@@ -100,7 +108,7 @@ class S3Storage implements ObjectStorage {
       responseChecksumValidation: 'WHEN_REQUIRED',
       // `Calls` times out our own requests sooner. These timeouts are for credential fetches: all later requests wait
       // for the same fetch, so a hung fetch would block the archive forever.
-      requestHandler: { connectionTimeout: 2 * timeoutMs, socketTimeout: 2 * timeoutMs },
+      requestHandler: { connectionTimeout: 2 * timeoutMs, socketTimeout: 2 * timeoutMs, ...proxyAgents() },
     });
   }
 
@@ -144,7 +152,7 @@ class S3Storage implements ObjectStorage {
       this.#request(`delete ${name}`, ({ signal }) => {
         const command = new this.#sdk.DeleteObjectCommand(this.#address(name));
         // Catch-all: `ignoreMissing` rethrows all other errors.
-        return this.#client.send(command, { abortSignal: signal }).catch(ignoreMissing);
+        return paced(signal, () => this.#client.send(command, { abortSignal: signal })).catch(ignoreMissing);
       });
     for (let start = 0; start < names.length; start += DELETES_AT_ONCE)
       await Promise.all(names.slice(start, start + DELETES_AT_ONCE).map(deleteOne));
@@ -185,7 +193,7 @@ class S3Storage implements ObjectStorage {
         ...(getFips() ? { ChecksumAlgorithm: 'SHA256' } : { ContentMD5: md5(bytes) }),
       });
       try {
-        await this.#client.send(command, { abortSignal: call.signal });
+        await paced(call.signal, () => this.#client.send(command, { abortSignal: call.signal }));
         return true;
       } catch (error) {
         if (statusOf(error) === 412 || statusOf(error) === 409) return false;
@@ -261,6 +269,28 @@ class S3Storage implements ObjectStorage {
   }
 }
 
+/** Sends a write, and once more after a pause if the server limits the rate of writes to its object. */
+async function paced<T>(signal: AbortSignal, send: () => Promise<T>): Promise<T> {
+  try {
+    return await send();
+  } catch (error) {
+    if (statusOf(error) !== 429) throw error;
+    await within(deferred().promise, SAME_OBJECT_PAUSE_MS, { signal });
+    return send();
+  }
+}
+
+/**
+ * With `NODE_USE_ENV_PROXY` or `--use-env-proxy`, Node.js gives its global agents the proxy, but the SDK has its own agents.
+ * It must get instances: given only their options, it sends each large upload through a new agent without them.
+ */
+function proxyAgents(): { httpAgent?: http.Agent; httpsAgent?: https.Agent } {
+  const proxyEnv = https.globalAgent.options?.proxyEnv;
+  if (proxyEnv === undefined) return {};
+  const options = { ...AGENT_OPTIONS, proxyEnv };
+  return { httpAgent: new http.Agent(options), httpsAgent: new https.Agent(options) };
+}
+
 /** Reads the body of a reply. Above `bytesMax`, leaving the loop closes the connection. */
 async function readBody(
   body: Readable,
@@ -304,6 +334,22 @@ async function configuredRegion(sdk: typeof Sdk): Promise<string> {
     return DEFAULT_REGION;
   } finally {
     client.destroy();
+  }
+}
+
+/**
+ * Like {@link configuredRegion}, but without the SDK's last resort, the EC2 metadata service, which knows nothing about
+ * another server. Only this variable turns that off. It also hides an instance's credentials, so no client may exist yet.
+ */
+async function localRegion(sdk: typeof Sdk): Promise<string> {
+  const { env } = process;
+  const before = env.AWS_EC2_METADATA_DISABLED;
+  env.AWS_EC2_METADATA_DISABLED = 'true';
+  try {
+    return await configuredRegion(sdk);
+  } finally {
+    if (before === undefined) delete env.AWS_EC2_METADATA_DISABLED;
+    else env.AWS_EC2_METADATA_DISABLED = before;
   }
 }
 
