@@ -10,6 +10,7 @@ const OUTAGE_PENDING = 2;
 const PAYLOAD_HEADER_BYTES = 48;
 const FLAGS_OFFSET = 3;
 const BATCH_HEADER_BYTES = 28;
+const FIRST_SEQ_OFFSET = 8;
 export const LENGTH_BYTES = 4;
 
 /**
@@ -126,18 +127,26 @@ export function timeOf(payload: Uint8Array): GroupTime | undefined {
   };
 }
 
-/** Returns the client requests in an entry payload as RESP. Skips requests that the leader generated itself. */
-export function requestsOf(payload: Uint8Array): Buffer[] {
+/** A client's request in an entry payload. */
+export interface LoggedRequest {
+  readonly session: SessionId;
+  readonly seq: number;
+  readonly resp: Buffer;
+}
+
+/** Returns the client requests in an entry payload. Skips requests that the leader generated itself. */
+export function loggedRequestsOf(payload: Uint8Array): LoggedRequest[] {
   const buffer = asBuffer(payload);
   const view = viewOf(payload);
-  const requests: Buffer[] = [];
+  const requests: LoggedRequest[] = [];
   for (let at = PAYLOAD_HEADER_BYTES; at < buffer.length;) {
     const session = readU64(view, at);
+    let seq = readU64(view, at + FIRST_SEQ_OFFSET);
     at += BATCH_HEADER_BYTES;
     for (let count = buffer.readUInt32LE(at - LENGTH_BYTES); count > 0; count--) {
       const start = at + LENGTH_BYTES;
       at = start + buffer.readUInt32LE(at);
-      if (session !== 0) requests.push(buffer.subarray(start, at));
+      if (session !== 0) requests.push({ session, seq: seq++, resp: buffer.subarray(start, at) });
     }
   }
   return requests;

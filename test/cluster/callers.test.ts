@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { decodeText } from '../../src/cluster/app/client.ts';
 import type { Caller } from '../../src/cluster/callers.ts';
-import { RequestWriter, requestsOf } from '../../src/cluster/entry-payload.ts';
+import { loggedRequestsOf, RequestWriter } from '../../src/cluster/entry-payload.ts';
 import { PartialModeClient } from '../../src/cluster/partial/app/read-path.ts';
 import { PartialModeCallers } from '../../src/cluster/partial/worker/partial-callers.ts';
 import { CallerId, type ToShard } from '../../src/cluster/protocol.ts';
@@ -125,7 +125,7 @@ test('other callers cannot interleave requests between the parts of a long reque
 
 /** Returns the number of requests in each entry after the first one of the term. */
 const requestCounts = ({ log }: TestPeer): number[] =>
-  Array.from({ length: log.lastIndex - 1 }, (_, at) => requestsOf(log.entry(at + 2).data).length);
+  Array.from({ length: log.lastIndex - 1 }, (_, at) => loggedRequestsOf(log.entry(at + 2).data).length);
 
 test('a lone request wakes the worker immediately, and later callbacks share one wake-up and one entry', async () => {
   const peer = await TestPeer.leader();

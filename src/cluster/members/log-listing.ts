@@ -6,9 +6,10 @@
 import { HoldfastError } from '../../base/errors.ts';
 import { readBootstrap, shardDirectory } from '../../disk/identity.ts';
 import { LogFile } from '../../disk/log-file.ts';
+import type { StoredEntries } from '../../disk/stored-entries.ts';
 import type { Entry } from '../../raft/types.ts';
-import { decodeArguments, decodeCommands } from '../../resp/codec/request-parser.ts';
-import { requestsOf, timeOf } from '../entry-payload.ts';
+import { timeOf } from '../entry-payload.ts';
+import { EntryRequests, nameOf } from './logged-requests.ts';
 
 /** Limits on the example commands shown per entry: how many, and how many characters of each. */
 const EXAMPLES_MAX = 3;
@@ -41,53 +42,59 @@ export function lastEntries(dir: string, count: number): ListedEntry[] {
   return Array.from({ length: bootstrap.shards }).flatMap((_, shard) => {
     const location = { dir: shardDirectory(dir, shard), shard, clusterId: bootstrap.logId };
     const { entries } = LogFile.read(location, undefined);
-    return listEntries(shard, entries.backFrom(entries.lastIndex), count).reverse();
+    return listEntries(shard, entries, entries.backFrom(entries.lastIndex), count).reverse();
   });
 }
 
-/** Describes the first `count` of the `entries` that contain client requests. */
-export function listEntries(shard: number, entries: Iterable<Entry>, count: number): ListedEntry[] {
+/** Describes the first `count` of the `selected` entries of `log` that execute client requests. */
+export function listEntries(
+  shard: number,
+  log: StoredEntries,
+  selected: Iterable<Entry>,
+  count: number,
+): ListedEntry[] {
   const listed: ListedEntry[] = [];
-  for (const { index, kind, data } of entries) {
+  for (const { index, kind, data } of selected) {
     if (listed.length === count) break;
-    const entry = kind === 'configuration' ? undefined : listEntry(shard, index, data);
+    if (kind === 'configuration') continue;
+    const requests = new EntryRequests(data);
+    for (const earlier of requests.isIncomplete ? log.backFrom(index - 1) : []) {
+      if (earlier.kind !== 'configuration') requests.addEarlier(earlier.data);
+      if (!requests.isIncomplete) break;
+    }
+    const entry = listEntry({ shard, index, payload: data }, requests);
     if (entry !== undefined) listed.push(entry);
   }
   return listed;
 }
 
 /**
- * Describes the entry with this payload. Returns undefined if it contains no matching client request.
+ * Describes an entry. Returns undefined if it executes no matching client request.
  *
  * @param command - If set, only requests that contain this command match, including transactions.
  */
 export function listEntry(
-  shard: number,
-  index: number,
-  payload: Uint8Array,
+  { shard, index, payload }: { readonly shard: number; readonly index: number; readonly payload: Uint8Array },
+  requests: EntryRequests,
   command?: string,
 ): ListedEntry | undefined {
-  const requests = requestsOf(payload);
+  const all = requests.commands();
   const wanted = command?.toUpperCase();
-  const hasCommand = (request: Buffer) => decodeCommands(request).some((argv) => nameOf(argv) === wanted);
-  const matches = wanted === undefined ? requests : requests.filter(hasCommand);
+  const hasCommand = (commands: readonly Buffer[][]) => commands.some((argv) => nameOf(argv) === wanted);
+  const matches = wanted === undefined ? all : all.filter(hasCommand);
   if (matches.length === 0) return undefined;
   const writtenAt = new Date(timeOf(payload)?.wallMs ?? 0);
-  return { shard, index, writtenAt, requests: requests.length, examples: examplesOf(matches) };
-}
-
-function nameOf(argv: readonly Buffer[]): string {
-  return textOf(argv.slice(0, 1)).toUpperCase();
+  return { shard, index, writtenAt, requests: all.length, examples: examplesOf(matches) };
 }
 
 /**
  * Returns one example for each of the rarest commands. An entry can contain thousands of ordinary writes and
  * one script, and the script is what the operator looks for.
  */
-function examplesOf(requests: readonly Buffer[]): string[] {
+function examplesOf(requests: readonly Buffer[][][]): string[] {
   const byName = new Map<string, { readonly argv: readonly Buffer[]; count: number }>();
   for (const request of requests) {
-    const argv = decodeArguments(request);
+    const argv = request.flat();
     const name = nameOf(argv);
     byName.getOrInsert(name, { argv, count: 0 }).count++;
   }

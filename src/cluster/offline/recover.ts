@@ -175,7 +175,7 @@ async function readEnd(
     throw new HoldfastError('NOT_FOUND', `${text}, because ${reason}. See its entries with --list`);
   }
   const time = newestTime(entries.backFrom(lastIndex));
-  const dropped = listEntries(shard, entries.after(lastIndex), LISTED_MAX);
+  const dropped = listEntries(shard, entries, entries.after(lastIndex), LISTED_MAX);
   const newestAt = time === undefined ? undefined : new Date(time.wallMs);
   return {
     shard,

@@ -1,6 +1,6 @@
 /** How a leader turns session batches from other processes into log entries. */
 import { describe, expect, it } from 'vitest';
-import { RequestWriter, requestsOf } from '../../../src/cluster/entry-payload.ts';
+import { loggedRequestsOf, RequestWriter } from '../../../src/cluster/entry-payload.ts';
 import { FrameKind } from '../../../src/net/codec/frame.ts';
 import { encodeBatch, encodeProposal } from '../../support/payloads.ts';
 import { TestPeer } from '../test-peer.ts';
@@ -28,7 +28,9 @@ async function busyLeader() {
     const first = peer.log.lastIndex + 1;
     peer.message(peer.acknowledgement());
     return Array.from({ length: peer.log.lastIndex - first + 1 }, (_, at) =>
-      requestsOf(peer.log.entry(first + at).data).map((resp) => resp.lastIndexOf(0) - resp.indexOf(0) + 1),
+      loggedRequestsOf(peer.log.entry(first + at).data).map(
+        ({ resp }) => resp.lastIndexOf(0) - resp.indexOf(0) + 1,
+      ),
     );
   };
   for (let entry = 0; entry < 4; entry++) propose(2, 1);

@@ -10,6 +10,7 @@ import { completeTip } from '../../archive/restore-plan.ts';
 import type { StoredTimeline, Timelines } from '../../archive/timelines.ts';
 import { timeOf } from '../../entry-payload.ts';
 import { type ListedEntry, listEntry } from '../../members/log-listing.ts';
+import { EntryRequests } from '../../members/logged-requests.ts';
 import { checkEntry, damagedEntry, entriesOf } from '../replay.ts';
 import { type Crossing, crossingsOf, type LogStep, type TimedEntry } from './crossings.ts';
 
@@ -159,14 +160,49 @@ export class ArchivedShard {
       });
   }
 
-  /** Like {@link listEntry}, but throws `ARCHIVE` if the requests of the entry cannot be decoded. */
-  describe(log: LogStep, { index, payload }: TimedEntry, command?: string): ListedEntry | undefined {
-    try {
-      return listEntry(this.shard, index, payload, command);
-    } catch (error) {
-      // A forged length makes the decoder read beyond the payload.
-      if (!isError(error) || error.name !== 'RangeError') rethrowBug(error);
-      throw damagedEntry(log, index, 'its requests cannot be decoded');
+  /**
+   * Like {@link listEntry}, but throws `ARCHIVE` if the requests of the entry cannot be decoded.
+   *
+   * @param entries - All entries of `log`.
+   */
+  async describe(
+    log: LogStep,
+    entries: readonly TimedEntry[],
+    { index, payload }: TimedEntry,
+    command?: string,
+  ): Promise<ListedEntry | undefined> {
+    const requests = decoding(log, index, () => new EntryRequests(payload));
+    if (requests.isIncomplete) await this.#addEarlierParts(requests, log, entries, index);
+    return decoding(log, index, () => listEntry({ shard: this.shard, index, payload }, requests, command));
+  }
+
+  /** Throws `ARCHIVE` if the requests of the entry cannot be decoded. */
+  checkRequests(log: LogStep, { index, payload }: TimedEntry): void {
+    decoding(log, index, () => new EntryRequests(payload).commands());
+  }
+
+  /** Walks back from the entry `index` in `log` until its long requests are complete. They can begin in earlier objects. */
+  async #addEarlierParts(
+    requests: EntryRequests,
+    log: LogStep,
+    entries: readonly TimedEntry[],
+    index: number,
+  ): Promise<void> {
+    const addBefore = (object: LogStep, earlier: readonly TimedEntry[], end = earlier.length) => {
+      for (let at = end - 1; at >= 0 && requests.isIncomplete; at--) {
+        const entry = earlier[at] as TimedEntry;
+        decoding(object, entry.index, () => requests.addEarlier(entry.payload));
+      }
+    };
+    addBefore(log, entries, index - log.from.index - 1);
+    const logs = requests.isIncomplete ? await this.logs() : [];
+    for (
+      let at = logs.findLastIndex(({ name }) => name === log.name) - 1;
+      at >= 0 && requests.isIncomplete;
+      at--
+    ) {
+      const object = logs[at] as LogStep;
+      addBefore(object, await this.entriesOf(object));
     }
   }
 
@@ -214,15 +250,26 @@ export class ArchivedShard {
   ): Promise<ListedEntry[]> {
     const found: ListedEntry[] = [];
     for (const batch of batchesOf(logs, 1)) {
-      const read = async (log: LogStep) => ({ log, entries: select(await this.entriesOf(log), log) });
+      const read = async (log: LogStep) => ({ log, entries: await this.entriesOf(log) });
       for (const { log, entries } of await Promise.all(batch.map(read))) {
-        for (const entry of entries) {
-          const listed = this.describe(log, entry, command);
+        for (const entry of select(entries, log)) {
+          const listed = await this.describe(log, entries, entry, command);
           if (listed !== undefined && found.push(listed) === count) return found;
         }
       }
     }
     return found;
+  }
+}
+
+/** Returns the result of `decode`, or throws `ARCHIVE` if the entry `index` is malformed. */
+function decoding<T>(log: LogStep, index: number, decode: () => T): T {
+  try {
+    return decode();
+  } catch (error) {
+    // A forged length makes the decoder read beyond the payload.
+    if (!isError(error) || error.name !== 'RangeError') rethrowBug(error);
+    throw damagedEntry(log, index, 'its requests cannot be decoded');
   }
 }
 

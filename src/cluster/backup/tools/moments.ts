@@ -76,7 +76,7 @@ export async function intact(position: Position, mayGoBack: boolean, signal: Abo
       for (const { name } of objectsOf([step])) {
         signal.throwIfAborted();
         if (step.kind !== 'log') await shard.timelines.objects.get(name);
-        else for (const entry of await shard.entriesOf(step)) shard.describe(step, entry);
+        else for (const entry of await shard.entriesOf(step)) shard.checkRequests(step, entry);
       }
     } catch (error) {
       if (!isDamage(error)) throw error;
@@ -185,10 +185,12 @@ async function locatorBefore(
  */
 async function timeForOthers(shard: ArchivedShard, log: LogStep, index: LogIndex): Promise<number> {
   const name = `entry ${shard.shard}:${index}`;
-  const entry = (await shard.entriesOf(log)).find((one) => one.index === index && one.wallMs > 0);
+  const entries = await shard.entriesOf(log);
+  const entry = entries.find((one) => one.index === index && one.wallMs > 0);
   if (entry === undefined)
     throw new HoldfastError('NOT_ALLOWED', `${name} has no time for the other shards. Choose a write`);
-  const command = IN_EACH_SHARD.find((one) => shard.describe(log, entry, one));
+  const found = await Promise.all(IN_EACH_SHARD.map((one) => shard.describe(log, entries, entry, one)));
+  const command = IN_EACH_SHARD.find((_, at) => found[at] !== undefined);
   if (command === undefined) return entry.wallMs;
   const remedy = `Name all of them, as \`holdfast backups list --command ${command}\` prints them, or use --at`;
   throw new HoldfastError(
