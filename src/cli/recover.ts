@@ -45,7 +45,7 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
   if (name === undefined) throw noStore(dir);
   const peer = { dir, name, timeoutMs, before, ...(await readCredentials(options)) };
   // An operator who drops entries goes back on purpose.
-  const check = before === undefined ? survivorCheck(options) : undefined;
+  const check = before === undefined ? survivorCheck(dir, options) : undefined;
   printLine(
     rdb === undefined
       ? await ofSurvivor({ ...peer, ...(check && { check }) })

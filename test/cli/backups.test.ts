@@ -3,10 +3,12 @@ import { appendFileSync, cpSync, readdirSync, readFileSync, rmSync, watch } from
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { Archive } from '../../dist/cluster/archive/archive.js';
 import { openStorage } from '../../dist/cluster/archive/storage/index.js';
+import { followAdvice } from '../cli/advice.ts';
 import { run, startInTest } from '../cli/run-cli.ts';
 import { archived, PATIENT, TestArchive } from '../cluster/archive/support.ts';
 import { temporaryDirectory } from '../support/cluster.ts';
@@ -335,18 +337,56 @@ describe('an archive with a snapshot', () => {
   });
 });
 
-test('an archive that is emptied while its owner keeps uploading can still be restored', async () => {
+test('an archive that is emptied while its owner keeps uploading is reported, and can be begun again', async () => {
   using archive = new TestArchive();
   await using store = await archive.open({}, { intervalMs: 300 });
   await step(store, 'first');
   // The rest of the history is what the owner uploads before it notices the loss.
   for (const name of ['archive-id', 'timelines']) rmSync(join(archive.path, name), { recursive: true });
+  const problem = async () => (await store.status()).backup?.error?.message ?? '';
+  await expect.poll(problem, PATIENT).toContain('is no longer there');
+  await followAdvice(await problem(), 'holdfast backups take-over');
   await expect.poll(() => archive.events.emptyArchive.length, PATIENT).toBe(2);
   await step(store, 'second');
   await store.close();
   expect(archive.names(/^timelines\/\d+$/)).toEqual(['timelines/00000002']);
   await using restored = await archive.open();
   expect(await restored.get('step')).toBe('second');
+});
+
+test('list finds a command in every form that the log has for it', async () => {
+  using archive = new TestArchive();
+  using dir = temporaryDirectory();
+  await using store = await archive.open({ dir: dir.path });
+  const sessions = Array.from({ length: 4_000 }, (_, n) => `session:${String(n).padStart(40, '0')}`);
+  await store.call('DEL', 'small');
+  await step(store, 'before');
+  await store.call('DEL', ...sessions, 'step');
+  await step(store, 'after');
+  // This request spans two log objects, and only its last part names the command.
+  await store.multi().set('long', 'x'.repeat(9_000_000)).persist('step').exec();
+  const client = createRedis(store);
+  await client.call('CLIENT', 'TRACKING', 'ON', 'NOLOOP');
+  await client.incr('tracked');
+  await client.eval(
+    "return redis.call('SET', KEYS[1], redis.acl_check_cmd('GET', 'k') and 1)",
+    1,
+    'scripted',
+  );
+  client.disconnect();
+  await store.close();
+  const list = (command: string) => backups(archive, 'list', '--command', command);
+  const [deleted, ...others] = await Promise.all([list('DEL'), list('PERSIST'), list('INCR'), list('EVAL')]);
+  expect(deleted).toContain('DEL session:0');
+  expect(others).toEqual(
+    ['MULTI SET long x', ' INCR tracked', 'return redis'].map((text) =>
+      expect.stringMatching(RegExp(text, 'i')),
+    ),
+  );
+  expect(await exportedStep(archive, '--before', /--before (\S+)/.exec(deleted)?.[1] ?? '')).toBe('before');
+  const { stdout } = await run(['recover', dir.path, '--list', '20']);
+  expect(stdout).toContain('DEL session:0');
+  expect(stdout).not.toContain('HOLDFAST.PART');
 });
 
 test('an empty location is refused, and stays empty', async () => {

@@ -4,6 +4,8 @@ import { randomUUID } from 'node:crypto';
 import { rethrowBug } from '../../base/bugs.ts';
 import { messageOf } from '../../base/kinds.ts';
 import { printable } from '../../base/printable.ts';
+import { Archive } from '../../cluster/archive/archive.ts';
+import { folders, names } from '../../cluster/archive/layout.ts';
 import { archiveError, problemOf, unlessDamaged } from '../../cluster/archive/objects.ts';
 import { grantIdOf, isGrantId } from '../../cluster/archive/one-writer.ts';
 import { probe } from '../../cluster/archive/probe.ts';
@@ -20,15 +22,19 @@ import {
 } from '../../cluster/backup/tools/moments.ts';
 import { Verification, type Verified } from '../../cluster/backup/tools/verify.ts';
 import { systemIo } from '../../cluster/shard/platform.ts';
+import { bucketOf } from '../../options/archive-location.ts';
 import { archiveArguments } from '../../options/backup.ts';
 import { EXIT, UsageError } from '../common/failure.ts';
 import { printLine } from '../common/output.ts';
 import { tableOf } from '../common/table.ts';
 import { counted } from '../rdb/run.ts';
-import { type ArchiveFlags, mayRun, withArchive } from './run.ts';
+import { type ArchiveFlags, mayRun, withArchive, withStorage } from './run.ts';
 
 const RESTART_EMPTY =
   'Now stop all peers, move their directories aside, and start them again. They will restore this state.';
+
+const UPLOADS_BEGIN =
+  'If it is running, its uploads begin within three upload intervals. Check that with `holdfast backups list`.';
 
 /** The flags that name a moment. */
 export interface MomentFlags extends ArchiveFlags {
@@ -216,11 +222,31 @@ function refuseUselessGrant({ all, present }: Timelines, id: string): void {
     );
 }
 
+/**
+ * B1: allows a cluster to begin a new archive in a directory that has lost its old one. Resolves to false if the location
+ * has backups, or is a bucket, where a store needs no permission.
+ */
+function grantEmptyDirectory(
+  archive: string | undefined,
+  flags: ArchiveFlags & { cluster: string },
+): Promise<boolean> {
+  return withStorage('reading', archive, flags, async (storage, options) => {
+    if (bucketOf(options.archive) !== undefined || (await storage.list(folders.timelines)).length > 0)
+      return false;
+    const objects = await new Archive(storage, { ...options, mustExist: false, readOnly: false }).open(true);
+    return objects.putJson(names.grant(1, flags.cluster), {});
+  });
+}
+
 /** Allows a cluster to begin the next timeline. */
 export async function takeOverCommand(
   archive: string | undefined,
   flags: ArchiveFlags & { cluster: string },
 ): Promise<void> {
+  if (isGrantId(flags.cluster) && (await grantEmptyDirectory(archive, flags)))
+    return printLine(
+      `This directory has no backups. Cluster ${flags.cluster} may now begin a new archive in it.\n${UPLOADS_BEGIN}`,
+    );
   const lines = await withArchive('reading', archive, { ...flags, acceptsLoss: true }, async (timelines) => {
     const { clusterId } = timelines.present.timeline.owner ?? {};
     if (clusterId && [clusterId, grantIdOf({ newest: undefined }, clusterId)].includes(flags.cluster))
@@ -239,7 +265,7 @@ export async function takeOverCommand(
       ...damageOf(timelines),
       `Cluster ${flags.cluster} may now upload its data to this archive, as timeline ${number}.`,
       ...(mayRun(timelines.present) ? [displaced] : []),
-      'If it is running, its uploads begin within three upload intervals. Check that with `holdfast backups list`.',
+      UPLOADS_BEGIN,
     ];
   });
   printLine(lines.join('\n'));

@@ -3,6 +3,8 @@
 import { Archive } from '../../cluster/archive/archive.ts';
 import { silenceLeftMs } from '../../cluster/archive/one-writer.ts';
 import { openStorage } from '../../cluster/archive/storage/index.ts';
+import { withRetries } from '../../cluster/archive/storage/retrying.ts';
+import type { ObjectStorage } from '../../cluster/archive/storage/storage.ts';
 import { type StoredTimeline, Timelines } from '../../cluster/archive/timelines.ts';
 import { refuseNewer } from '../../disk/entry-version.ts';
 import { native } from '../../native/addon.ts';
@@ -48,27 +50,39 @@ async function refuseNewerArchive(timelines: Timelines): Promise<void> {
   refuseNewer(Math.max(timeline.version, ...versions), native.clusterVersions, timelines.objects.location);
 }
 
-/** Runs a command on an archive that must exist. A signal also aborts in-flight requests. */
-export async function withArchive<T>(
+/** Runs a command on the storage of an archive. A signal also aborts in-flight requests. */
+export async function withStorage<T>(
+  verb: string,
+  archive: string | undefined,
+  flags: ArchiveFlags,
+  work: (storage: ObjectStorage, options: StorageOptions, watched: WorkOptions) => Promise<T>,
+): Promise<T> {
+  const options = await asUsage(() => storageOptionsOf(archive, flags));
+  return runTool({ verb, path: options.archive }, async (watched) => {
+    const storage = withRetries(await openStorage(options), watched.signal);
+    watched.signal.addEventListener('abort', () => storage.close());
+    try {
+      watched.signal.throwIfAborted();
+      return await work(storage, options, watched);
+    } finally {
+      storage.close();
+    }
+  });
+}
+
+/** Like {@link withStorage}, for an archive that must exist. */
+export function withArchive<T>(
   verb: string,
   archive: string | undefined,
   flags: ArchiveFlags,
   work: (timelines: Timelines, watched: WorkOptions) => Promise<T>,
 ): Promise<T> {
-  const options = await asUsage(() => storageOptionsOf(archive, flags));
-  return runTool({ verb, path: options.archive }, async (watched) => {
-    const storage = await openStorage(options);
-    watched.signal.addEventListener('abort', () => storage.close());
-    try {
-      watched.signal.throwIfAborted();
-      const objects = await new Archive(storage, { ...options, mustExist: true, readOnly: false }).open();
-      const timelines = await Timelines.read(objects);
-      await refuseNewerArchive(timelines);
-      if (timelines.damage !== undefined && !flags.acceptsLoss) throw timelines.damage;
-      return await work(timelines, watched);
-    } finally {
-      storage.close();
-    }
+  return withStorage(verb, archive, flags, async (storage, options, watched) => {
+    const objects = await new Archive(storage, { ...options, mustExist: true, readOnly: false }).open();
+    const timelines = await Timelines.read(objects);
+    await refuseNewerArchive(timelines);
+    if (timelines.damage !== undefined && !flags.acceptsLoss) throw timelines.damage;
+    return work(timelines, watched);
   });
 }
 

@@ -8,7 +8,11 @@ import { ArchivedShard } from '../../cluster/backup/tools/archived-shard.ts';
 import { timeText } from '../../cluster/backup/tools/moments.ts';
 import type { RecoveredShard, RecoverOptions } from '../../cluster/offline/recover.ts';
 import type { BootstrapRecord } from '../../disk/identity.ts';
+import { mayHaveArchive, readKnownArchive } from '../../disk/known-archive.ts';
+import type { StorageOptions } from '../../options/backup.ts';
 import { withArchive } from './run.ts';
+
+const IGNORE_ARCHIVE = 'To recover this peer regardless of the archive, retry with --ignore-archive';
 
 /** The flags of `holdfast recover` that name the archive. */
 export interface SurvivorArchiveFlags {
@@ -18,19 +22,40 @@ export interface SurvivorArchiveFlags {
   ignoreArchive?: boolean;
 }
 
-/** Returns the check of a survivor, or undefined without an archive. An archive that cannot be read also fails it. */
-export function survivorCheck(flags: SurvivorArchiveFlags): RecoverOptions['check'] {
-  const { backupArchive, backupEndpoint: endpoint, backupRegion: region } = flags;
-  if (!backupArchive || flags.ignoreArchive) return undefined;
-  return (bootstrap, shards) =>
-    withArchive('reading', backupArchive, { endpoint, region }, (timelines) => {
+/**
+ * Returns the check of the survivor in `dir` against its archive, which the directory knows unless the flags name it. An
+ * archive that cannot be read also fails the check.
+ */
+export function survivorCheck(dir: string, flags: SurvivorArchiveFlags): RecoverOptions['check'] {
+  if (flags.ignoreArchive) return undefined;
+  return async (bootstrap, shards) => {
+    const storage = storageOf(dir, bootstrap, flags);
+    if (storage === undefined) return;
+    await withArchive('reading', storage.archive, storage, (timelines) => {
       refuseSuperseded(timelines, bootstrap);
       return refuseOlder(timelines, bootstrap, shards);
     }).catch((error) => {
       if (!(error instanceof HoldfastError)) throw error;
-      const remedy = 'To recover this peer regardless of the archive, retry with --ignore-archive';
-      throw new HoldfastError(error.code, `${error.message}. ${remedy}`, { cause: error });
+      const moved = flags.backupArchive ? '' : ' If the archive has moved, name it with --backup-archive.';
+      throw new HoldfastError(error.code, `${error.message}.${moved} ${IGNORE_ARCHIVE}`, { cause: error });
     });
+  };
+}
+
+/** Returns undefined for a store without an archive. Throws `ARCHIVE` if it has one at an unknown location. */
+function storageOf(
+  dir: string,
+  bootstrap: BootstrapRecord,
+  { backupArchive: archive, backupEndpoint: endpoint, backupRegion: region }: SurvivorArchiveFlags,
+): StorageOptions | undefined {
+  if (archive) return { archive, endpoint, region };
+  const known = readKnownArchive(dir);
+  if (known?.logId === bootstrap.logId)
+    return { archive: known.archive, endpoint: endpoint || known.endpoint, region: region || known.region };
+  if (!mayHaveArchive(dir, bootstrap)) return undefined;
+  const text = `the store in ${dir} has had backups, and would replace them even if this is an old copy of its directory`;
+  const remedy = 'To check that first, retry with --backup-archive and the value of backup.archive';
+  throw new HoldfastError('ARCHIVE', `${text}. ${remedy}. ${IGNORE_ARCHIVE}`);
 }
 
 /** B5: the recovered peer would refuse to start, so the operator has to learn that before the directory changes. */

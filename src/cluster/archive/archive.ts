@@ -22,13 +22,13 @@ import {
   NO_ENTRY,
   names,
   newestEntryId,
-  numbered,
   ownersUpTo,
   type Place,
   partsOf,
   type ShardProgress,
   type Timeline,
 } from './layout.ts';
+import { listManifests } from './manifest-listing.ts';
 import { archiveDamage, archiveError, Objects, problemOf, unlessDamaged, withRemedy } from './objects.ts';
 import { type ArchiveState, grantIdOf } from './one-writer.ts';
 import { probe } from './probe.ts';
@@ -142,21 +142,25 @@ export class Archive {
   async open(isServing = false): Promise<Objects> {
     const { archive } = this.#options;
     const root = this.#objects('');
-    const read = () =>
-      root.findIdentity().catch((error) => {
-        throw withRemedy(error, PUT_ID_BACK);
-      });
-    let found = await read();
+    let found = await this.#findIdentity();
     if (found === undefined) {
       const lost = isServing ? undefined : await root.lostTimeline(0);
       if (lost === undefined) await this.#create(root);
       // Another process may have stored its id first, and even uploaded backups, since the first read.
-      found = await read();
+      found = await this.#findIdentity();
       if (found === undefined && lost !== undefined) throw root.lostTimelineError(lost, 0);
     }
     if (found === undefined) throw new HoldfastError('IO', `${archive}/${names.archive} has disappeared`);
     if (found.format === FORMAT) return this.#objects(found.id);
     throw newerFormat(archive, found.format);
+  }
+
+  #findIdentity(): ReturnType<Objects['findIdentity']> {
+    return this.#objects('')
+      .findIdentity()
+      .catch((error) => {
+        throw withRemedy(error, PUT_ID_BACK);
+      });
   }
 
   async #create(root: Objects): Promise<void> {
@@ -177,15 +181,24 @@ export class Archive {
   /**
    * Reads which process holds the archive's write lease, and whether `holdfast backups take-over` was run for
    * `clusterId`. Writes nothing to an existing archive. See {@link open} for `isServing`.
+   *
+   * @param isExpected - Whether the caller's store has had an archive here. An empty location is then left empty, and
+   *   has an empty `archiveId`.
    */
-  async readState(clusterId?: string, isServing = false): Promise<ArchiveState> {
+  async readState(clusterId?: string, isServing = false, isExpected = false): Promise<ArchiveState> {
+    if (isExpected && (await this.#findIdentity()) === undefined) {
+      this.#checkMayBeEmpty();
+      return { archiveId: '', newest: undefined, isGranted: false };
+    }
     const objects = await this.open(isServing);
     const found = await objects.newestTimeline();
-    if (found === undefined) return { archiveId: objects.id, newest: undefined, isGranted: false };
+    if (found === undefined) {
+      const isGranted = isExpected && (await hasGrant(objects, undefined, clusterId));
+      return { archiveId: objects.id, newest: undefined, isGranted };
+    }
     const { timeline: newest, storedAtMs } = found;
     const { manifest, damage } = await objects.manifestOrDamage(newest.number);
-    const grant = clusterId && names.grant(newest.number + 1, grantIdOf({ newest }, clusterId));
-    const isGranted = !!grant && (await objects.find(grant)) !== undefined;
+    const isGranted = await hasGrant(objects, newest, clusterId);
     return {
       archiveId: objects.id,
       newest,
@@ -373,13 +386,13 @@ export class Archive {
     after: Predecessors,
     next: (previous: Manifest | undefined) => Manifest,
   ): Promise<ManifestResult> {
-    const listed = async () => numbered(await this.#storage.list(folders.manifest(timeline)));
+    const listed = () => listManifests(objects, timeline);
     const previous = await objects.newestManifest(timeline).catch(unlessDamaged);
     if (previous && previous.number !== after.number && !after.runs.includes(previous.runId))
       return 'foreign';
     // If another archive has replaced ours at this location, its manifest looks damaged. Compare the ids to rule that
     // out.
-    if (previous === undefined && (await this.open(true)).id !== objects.id) return 'foreign';
+    if (previous === undefined && (await this.#findIdentity())?.id !== objects.id) return 'foreign';
     const number = ((previous ?? (await listed()).at(-1))?.number ?? 0) + 1;
     if (!(await objects.putJson(names.manifest(timeline, number), next(previous)))) return 'overtaken';
     const all = await listed();
@@ -431,6 +444,17 @@ export class Archive {
   discard(objects: readonly string[]): Promise<void> {
     return this.#storage.delete(objects);
   }
+}
+
+/** Whether `holdfast backups take-over` has allowed a cluster to begin the timeline after `newest`. */
+async function hasGrant(
+  objects: Objects,
+  newest: Timeline | undefined,
+  clusterId?: string,
+): Promise<boolean> {
+  if (!clusterId) return false;
+  const grant = names.grant((newest?.number ?? 0) + 1, grantIdOf({ newest }, clusterId));
+  return (await objects.find(grant)) !== undefined;
 }
 
 /**

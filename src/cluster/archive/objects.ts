@@ -16,10 +16,10 @@ import {
   logSizeOf,
   type Manifest,
   names,
-  numbered,
   type Timeline,
   timelinesIn,
 } from './layout.ts';
+import { listManifests } from './manifest-listing.ts';
 import {
   ARCHIVE_IDENTITY,
   type ArchiveIdentity,
@@ -327,7 +327,7 @@ export class Objects {
   async newestManifest(timeline: number): Promise<StoredManifest | undefined> {
     const folder = folders.manifest(timeline);
     // List twice if needed: a directory listing is not atomic, and can miss both a manifest and its replacement.
-    const last = async () => numbered(await this.storage.list(folder)).at(-1);
+    const last = async () => (await listManifests(this, timeline)).at(-1);
     const newest = (await last()) ?? (await last());
     if (newest === undefined)
       throw withRemedy(

@@ -17,6 +17,7 @@ import {
   type SnapshotObject,
   type Timeline,
 } from './layout.ts';
+import { listManifests } from './manifest-listing.ts';
 import { archiveDamage, type Objects, unlessDamaged, withRemedy } from './objects.ts';
 import { lostBaseText } from './restore-plan.ts';
 import type { StoredObject } from './storage/storage.ts';
@@ -31,7 +32,7 @@ type Dated = Timeline & Lifetime;
  * (manifest), or else on the newest `timelines/N` record.
  */
 export async function storageTime(objects: Objects, timeline: number): Promise<number> {
-  const manifest = numbered(await objects.storage.list(folders.manifest(timeline))).at(-1);
+  const manifest = (await listManifests(objects, timeline)).at(-1);
   return (manifest ?? (await objects.newestTimeline()))?.storedAtMs ?? 0;
 }
 

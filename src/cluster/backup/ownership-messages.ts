@@ -29,6 +29,12 @@ export function whyNotBegun(
   return `${text} This is expected during a rollout that changes backup.archive, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
 }
 
+/** Returns the message for a directory that has had this store's archive, and is empty now. */
+export function whyMissing(options: CheckedBackupOptions, state: ArchiveState, clusterId: string): string {
+  const text = `nothing is uploaded to ${options.archive}, because this store's archive is no longer there. Mount its volume`;
+  return `${text}. If the archive is lost for good, ${takeOverCommand(options, state, clusterId)} to begin a new one there`;
+}
+
 /** Returns the message for a process whose archive has the same id as `peer`'s, but is missing its newest manifest. */
 export function whyNotShared({ archive }: CheckedBackupOptions, peer: string): string {
   const text = `${archive} is missing uploads that peer ${peer} finds at its backup.archive, so the two use different copies of one archive`;

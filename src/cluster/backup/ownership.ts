@@ -3,6 +3,8 @@
 import { rethrowBug } from '../../base/bugs.ts';
 import type { VersionRange } from '../../disk/entry-version.ts';
 import type { BootstrapRecord } from '../../disk/identity.ts';
+import { type KnownArchive, readKnownArchive, rememberArchive } from '../../disk/known-archive.ts';
+import { bucketOf } from '../../options/archive-location.ts';
 import type { CheckedBackupOptions } from '../../options/backup.ts';
 import { versionOf } from '../../raft/configuration.ts';
 import type { Milliseconds, Term } from '../../raft/types.ts';
@@ -14,13 +16,14 @@ import {
   grantIdOf,
   judge,
   SILENT_INTERVALS,
+  supersededBy,
   type Verdict,
   writerOf,
 } from '../archive/one-writer.ts';
 import type { Clock } from '../clock.ts';
 import type { Failure } from '../protocol.ts';
 import type { Network } from '../transport.ts';
-import { whyNotBegun, whyNotShared, whyNotWriter } from './ownership-messages.ts';
+import { whyMissing, whyNotBegun, whyNotShared, whyNotWriter } from './ownership-messages.ts';
 import type { BackupPeers } from './peers.ts';
 import { Task, type TaskDeps } from './task.ts';
 import { WriterWatch } from './writer-watch.ts';
@@ -53,6 +56,7 @@ export interface OwnShards {
 export interface OwnershipDeps extends TaskDeps {
   readonly archive: ArchiveCalls;
   readonly options: CheckedBackupOptions;
+  readonly settings?: { readonly dir: string | undefined };
   /** How this process identifies itself in the archive. */
   readonly writer: Writer;
   readonly versions: VersionRange;
@@ -84,11 +88,16 @@ export class Ownership {
   #target: Target | undefined;
   /** Whether the last read has missed a manifest that a peer had seen before that read began. */
   #hasMissedManifest = false;
+  /** The archive that this store last owned, in this process or in an earlier one with its directory. */
+  #known: KnownArchive | undefined;
+  #isRemembered = false;
 
   constructor(deps: OwnershipDeps) {
     this.#deps = deps;
     this.#task = new Task(deps.clock, deps);
     this.watch = new WriterWatch(deps.clock);
+    const dir = deps.settings?.dir;
+    this.#known = dir === undefined ? undefined : readKnownArchive(dir);
   }
 
   /** The archive's state at the last successful read. */
@@ -147,6 +156,37 @@ export class Ownership {
     return clock.now() - this.#readAtMs > Math.max(DOUBT_MS_MIN, SILENT_INTERVALS * options.intervalMs);
   }
 
+  /** Whether `holdfast backups rewind` has given up this cluster's data, and no other cluster has restored the result. */
+  get isRewound(): boolean {
+    const { verdict } = this;
+    const isSuperseded = verdict !== undefined && supersededBy(verdict) === 'successor';
+    return isSuperseded && this.#state?.newest?.owner === undefined;
+  }
+
+  /**
+   * B1: whether this store has had an archive in the directory `backup.archive`. If that directory is empty now, its
+   * volume is probably not mounted, and a new archive in the mount point would be on the disk that it has to outlive.
+   */
+  get #isExpected(): boolean {
+    const { options, network } = this.#deps;
+    const known = this.#known;
+    const isSame = known?.archive === options.archive && known.logId === network.bootstrap?.logId;
+    return isSame && bucketOf(options.archive) === undefined;
+  }
+
+  #isMissing({ newest, isGranted }: ArchiveState): boolean {
+    return newest === undefined && !isGranted && this.#isExpected;
+  }
+
+  /** Records the archive once this cluster owns it. After a failure, the next read tries again. */
+  #remember(): void {
+    const { options, network, settings } = this.#deps;
+    if (this.#isRemembered || this.target === undefined || network.bootstrap === undefined) return;
+    const { archive, endpoint, region } = options;
+    this.#known = { logId: network.bootstrap.logId, archive, endpoint, region };
+    this.#isRemembered = settings?.dir === undefined || rememberArchive(settings.dir, this.#known);
+  }
+
   /** Why the archive cannot be read. */
   get failure(): Failure | undefined {
     return this.#task.failure;
@@ -165,6 +205,7 @@ export class Ownership {
     const verdict = this.verdict;
     const bootstrap = network.bootstrap;
     if (state === undefined || verdict === undefined || bootstrap === undefined) return undefined;
+    if (this.#isMissing(state)) return whyMissing(options, state, bootstrap.clusterId);
     if (state.newest === undefined) return whyNotBegun(options, peers, state.archiveId);
     const ahead = this.#hasMissedManifest && peers.aheadOf(this.target, this.manifestNumber);
     if (ahead) return whyNotShared(options, ahead.name);
@@ -223,7 +264,8 @@ export class Ownership {
     const beganAtMs = clock.now();
     const { target, manifestNumber: before = 0 } = this;
     const { manifestNumber: seenByPeer = 0 } = peers.aheadOf(target, this.manifestNumber) ?? {};
-    const state = await archive.readState(clusterId, this.#deps.shards()?.haveBeenLed).catch((error) => {
+    const isServing = this.#deps.shards()?.haveBeenLed;
+    const state = await archive.readState(clusterId, isServing, this.#isExpected).catch((error) => {
       this.watch.interrupt();
       throw error;
     });
@@ -237,6 +279,7 @@ export class Ownership {
     this.#readFor = clusterId;
     this.#readAtMs = beganAtMs;
     this.#judge();
+    this.#remember();
     // B1: a copy of an archive has the same id, so only the manifest numbers reveal that two peers use different
     // locations. Without this check, each leader would upload its shards to its own copy, and no copy could be
     // restored. A decreasing number is a different case: the archive has lost manifests, which the peer will also see.
@@ -301,7 +344,7 @@ export class Ownership {
       const grant = names.grant(target.timeline + 1, grantIdOf(state, bootstrap.clusterId));
       return () => this.#deps.archive.discard([grant]);
     }
-    if (verdict?.kind !== 'begin') return undefined;
+    if (verdict?.kind !== 'begin' || this.#isMissing(state)) return undefined;
     const isReady =
       shards.haveBeenLed && (state.newest !== undefined || this.#doVotersAgree(state.archiveId));
     return verdict.start !== 'snapshots' || isReady

@@ -45,7 +45,10 @@ export interface UploadsDeps extends Omit<UploaderDeps, 'hasRoomFor' | 'isInDoub
   readonly archiveKeptBytesMax?: number | undefined;
   /** Tracks whether this cluster may write to the archive. Undefined on a replica, which never uploads. */
   readonly ownership:
-    | Pick<Ownership, 'target' | 'prunable' | 'problem' | 'isInDoubt' | 'invalidate' | 'beginsWithSnapshots'>
+    | Pick<
+        Ownership,
+        'target' | 'prunable' | 'problem' | 'isInDoubt' | 'invalidate' | 'beginsWithSnapshots' | 'isRewound'
+      >
     | undefined;
 }
 
@@ -151,6 +154,16 @@ export class Uploads implements OwnShards {
   get term(): Term {
     const ofLeaders = this.#uploaders.map((uploader) => uploader.status().applied.term);
     return Math.max(0, ...ofLeaders, ...this.shards.map(({ driver }) => driver.raft.term));
+  }
+
+  /** See {@link Ownership.isRewound}. */
+  get isRewound(): boolean {
+    return this.#deps.ownership?.isRewound ?? false;
+  }
+
+  /** Makes {@link isRewound} current soon. An owner otherwise reads its archive only every few intervals. */
+  checkForRewind(): void {
+    this.#deps.ownership?.invalidate();
   }
 
   /** B8: whether a shard still has to upload a snapshot that is worth delaying the close for. */

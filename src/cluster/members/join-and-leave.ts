@@ -81,6 +81,11 @@ export interface LeaveLimits {
    * voter does not wait.
    */
   readonly onAwaitingSuccessor?: (() => void) | undefined;
+  /**
+   * C19: whether an operator has rewound the archive. The last voter then stops waiting, because a successor would inherit
+   * the data that the operator wants to be rid of, instead of restoring the archive.
+   */
+  readonly isRewound?: () => boolean;
 }
 
 /**
@@ -167,6 +172,7 @@ async function passLastVoteOn(
     // A process that is still replaying its log may only appear to be a voter, in an old configuration.
     if (!own.some(({ isReady }) => isReady)) return undefined;
     if (limits.onAwaitingSuccessor === undefined || deps.clock.now() >= deadlineMs) return lastCopy();
+    if (limits.isRewound?.()) return lastCopy('the archive was rewound');
     if (isFirst) limits.onAwaitingSuccessor();
     await delay(deps.clock, ASK_EVERY_MS);
   }

@@ -254,11 +254,16 @@ export class PeerWorker {
     const { setup, self, membership } = this.run;
     if (membership.bootstrap === undefined) return undefined;
     const departure = { id: self.id, runId: setup.runId, isDurable: setup.settings.dir !== undefined };
-    const announce = () => this.run.emit({ event: 'awaitsSuccessor' });
+    const { uploads } = this.run.shards.backups;
+    const announce = () => {
+      uploads?.checkForRewind();
+      this.run.emit({ event: 'awaitsSuccessor' });
+    };
     return leave(this.#joinAndLeaveDeps, departure, {
       timeoutMs,
       isolatedMs: membership.bootstrap.timers.electionTimeoutMs,
       onAwaitingSuccessor: setup.settings.awaitsSuccessor ? announce : undefined,
+      isRewound: () => uploads?.isRewound ?? false,
     });
   }
 

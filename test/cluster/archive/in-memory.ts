@@ -154,6 +154,7 @@ export class MemoryArchive {
       prunable: target,
       problem: undefined,
       isInDoubt: false,
+      isRewound: false,
       beginsWithSnapshots: own !== undefined,
       invalidate() {},
     };

@@ -1,11 +1,11 @@
 /** Who may write to an archive (rule B4), decided from real objects in a directory. */
-import { rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { rethrowBug } from '../../../src/base/bugs.ts';
 import { HoldfastError } from '../../../src/base/errors.ts';
 import { Archive, type NewManifest } from '../../../src/cluster/archive/archive.ts';
-import { folders, NO_ENTRY, type Timeline } from '../../../src/cluster/archive/layout.ts';
+import { folders, NO_ENTRY, names, type Timeline } from '../../../src/cluster/archive/layout.ts';
 import { type Claimant, descends, grantIdOf, judge } from '../../../src/cluster/archive/one-writer.ts';
 import { openStorage } from '../../../src/cluster/archive/storage/index.ts';
 import { Timelines } from '../../../src/cluster/archive/timelines.ts';
@@ -163,6 +163,26 @@ it('a full bucket can be restored with readOnly, and the error says so', async (
   vi.spyOn(storage, 'put').mockRejectedValue(new HoldfastError('IO', 'quota exceeded'));
   await expect(archive.plan(await archive.readState())).rejects.toThrow(/quota exceeded.*backup.readOnly/);
   expect(await archive.plan()).toBeDefined();
+});
+
+it('a renewal lists only the manifests that may still exist, unless those are lost', async () => {
+  const { archive, storage, options, renew } = await ownedArchive();
+  const place = join(options.archive, folders.manifest(1));
+  await renew();
+  const first = readFileSync(join(options.archive, names.manifest(1, 1)));
+  for (let count = 0; count < 4; count++) await renew();
+  await archive.readState();
+  const list = vi.spyOn(storage, 'list');
+  await renew();
+  await archive.readState();
+  const starts = list.mock.calls.flatMap(([folder, after]) =>
+    folder === folders.manifest(1) ? [after] : [],
+  );
+  expect(new Set(starts)).toEqual(new Set([names.manifest(1, 4)]));
+  expect(readdirSync(place)).toHaveLength(1);
+  rmSync(join(options.archive, names.manifest(1, 6)));
+  writeFileSync(join(options.archive, names.manifest(1, 1)), first);
+  expect((await archive.readState()).manifest?.number).toBe(1);
 });
 
 it('a process waiting for the writer polls once per interval, and writes one probe', async () => {

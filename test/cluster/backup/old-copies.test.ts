@@ -1,7 +1,9 @@
 /** An old copy of a directory does not pass for new because it has had elections or writes of its own (rule P6). */
 import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { type OpenOptions, open } from 'holdfast';
 import { expect, test, vi } from 'vitest';
+import { forgetArchive } from '../../../dist/disk/known-archive.js';
 import { openAsVisitor } from '../../../dist/store/open/open.js';
 import { run } from '../../cli/run-cli.ts';
 import { SOON, Workers } from '../sharing/workers.ts';
@@ -51,8 +53,14 @@ test('is still refused after `rdb save --dir`, also by `recover`', async () => {
   await expect(opening).rejects.toMatchObject(REFUSAL);
   await expect(opening).rejects.toThrow('counts as a write');
   await expect(opening).rejects.not.toThrow('so keep it');
-  const { stderr } = await run(['recover', dir, '--backup-archive', backup.archive]);
-  expect(stderr).toContain('which that log does not have');
+  const recover = async (...flags: string[]) => (await run(['recover', dir, ...flags])).stderr;
+  expect(await recover()).toContain('which that log does not have');
+  // A directory of release 0.1.0 does not know where its archive is.
+  rmSync(join(dir, 'known-archive'));
+  expect(await recover()).toContain('has had backups');
+  expect(await recover('--backup-archive', backup.archive)).toContain('which that log does not have');
+  forgetArchive(dir);
+  expect(await recover()).toBe('');
 });
 
 test('is refused after a visitor has written in the term of the archive', async () => {

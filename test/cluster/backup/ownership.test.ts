@@ -1,5 +1,5 @@
 /** Copies, drills and simultaneous starts never silently replace a store's backup (rules B4 and B5). */
-import { cpSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
@@ -95,6 +95,33 @@ test('a directory that was not emptied after a rewind does not start, and names 
   const { dir } = await copiedStore(archive);
   expect(await run(['backups', 'rewind', archive.path, '--latest'])).toMatchObject({ exitCode: 0 });
   await expect(archive.open({ dir })).rejects.toThrow('because it was rewound');
+});
+
+test('an empty mount point gets no new archive, unless the operator asks for one', async () => {
+  using archive = new TestArchive();
+  const { dir, copy: volume } = await copiedStore(archive);
+  rmSync(volume, { recursive: true });
+  renameSync(archive.path, volume);
+  mkdirSync(archive.path);
+  {
+    await using store = await archive.open({ dir });
+    await store.set('k', 'second');
+    await expect.poll(() => problemOf(store), PATIENT).toContain('Mount its volume');
+    expect(JSON.stringify((await store.status()).problems)).toContain('Mount its volume');
+    expect(readdirSync(archive.path)).toEqual([]);
+    renameSync(volume, archive.path);
+    await archived(store);
+  }
+  expect(await restoredValue(archive)).toBe('second');
+
+  renameSync(archive.path, volume);
+  mkdirSync(archive.path);
+  await using store = await archive.open({ dir });
+  await store.set('k', 'third');
+  await expect.poll(() => problemOf(store), PATIENT).toContain('Mount its volume');
+  await takeOver(await problemOf(store));
+  await archived(store);
+  expect(await restoredValue(archive)).toBe('third');
 });
 
 test('a drill that recovers a copy does not take over the archive while production restarts', async () => {

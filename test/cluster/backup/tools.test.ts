@@ -6,6 +6,7 @@
 import { appendFileSync, rmSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { HoldfastError } from '../../../dist/base/errors.js';
 import {
   exportCommand,
   rewindCommand,
@@ -37,6 +38,26 @@ async function output(command: () => Promise<unknown>): Promise<string> {
     write.mockRestore();
   }
 }
+
+test('export and verify outlast transient failures of the storage', async () => {
+  const { to } = await archiveOf([['SET a 1', 10]]);
+  const { get } = DirectoryStorage.prototype;
+  let failures = 0;
+  using _ = vi.spyOn(DirectoryStorage.prototype, 'get').mockImplementation(function (
+    this: DirectoryStorage,
+    name,
+    bytesMax,
+  ) {
+    const fails = name.includes('/log/') && failures-- > 0;
+    return fails
+      ? Promise.reject(new HoldfastError('IO', 'SlowDown (HTTP 503)'))
+      : get.call(this, name, bytesMax);
+  });
+  failures = 3;
+  expect(await output(() => exportCommand(to, join(to, '.dump.rdb'), {}))).toContain('Wrote');
+  failures = 3;
+  expect(await output(() => verifyCommand(to, {}))).toContain('a restore would succeed');
+});
 
 /** Returns an archive with these log objects, whose owner was last seen 100 s after the start. */
 async function archiveOf(...objects: Write[][]): Promise<Forged & { logs: string[] }> {

@@ -6,6 +6,7 @@ import { mkdirSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { run } from '../../cli/run-cli.ts';
 import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.ts';
 import { variants } from '../../support/effort.ts';
 
@@ -177,6 +178,24 @@ describe('the last voter without a directory', () => {
     expect([waiting.mock.calls, warnings]).toEqual([[], []]);
     await using restored = await open({ backup: options.backup });
     expect(await restored.get('k')).toBe('kept');
+  });
+
+  test('waits for no successor after a rewind, so that the next processes restore the archive', async () => {
+    using archive = temporaryDirectory();
+    const on = { emptyArchive() {}, backupFailed() {}, restore() {}, waiting() {} };
+    // With this interval, the store does not read its archive between the rewind and the close.
+    const options = { voters: 1, backup: { archive: archive.path, intervalMs: 600_000 } };
+    const platform = new Platform(options);
+    const first = await platform.start({ on });
+    await first.set('k', 'good');
+    await first.close();
+    platform.listed.clear();
+    const store = await platform.start({ on, closeTimeoutMs: 600_000 });
+    expect(await run(['backups', 'rewind', archive.path, '--latest'])).toMatchObject({ exitCode: 0 });
+    await store.set('k', 'bad');
+    await store.close();
+    platform.listed.clear();
+    expect(await (await platform.start({ on })).get('k')).toBe('good');
   });
 
   test('warns if another cluster has taken over its archive', async () => {

@@ -93,7 +93,7 @@ describe.each([
 
   it('is recovered without a loss', async () => {
     using dir = unpack(recording, 'directory');
-    const { stdout } = await run(['recover', dir.path]);
+    const { stdout } = await run(['recover', dir.path, '--ignore-archive']);
     expect(stdout).toContain('it is the only voter');
     expect(stdout).not.toContain('damaged');
     await expectValues(dir.path, recording);
@@ -271,7 +271,9 @@ describe('holdfast recover', () => {
   it('keeps the snapshot of an earlier format if the log is lost', async () => {
     using dir = unpack(FORMAT_1, 'directory');
     rmSync(join(shardOf(dir.path), `${SEGMENT}.log`));
-    expect((await run(['recover', dir.path])).stdout).toContain('after entry 34 are missing');
+    expect((await run(['recover', dir.path, '--ignore-archive'])).stdout).toContain(
+      'after entry 34 are missing',
+    );
     await using store = await open({ dir: dir.path, on: { optionsDiffer() {} } });
     expect(await store.get('counter')).toBe('2');
     // Without the log, nothing proves that this file is not a backup.

@@ -1,0 +1,63 @@
+/**
+ * The file `known-archive`, which says where the store in a data directory last uploaded its history. It lets
+ * `holdfast recover` check an old copy of the directory (rule B6), and tells an unmounted volume from a new archive (rule B1).
+ */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { attempt } from '../base/bugs.ts';
+import { objectOf, optional, parseJson, string } from '../base/json-shape.ts';
+import { replaceFile } from './durable-file.ts';
+import { type BootstrapRecord, readBootstrap } from './identity.ts';
+
+const FILE = 'known-archive';
+/** The content after `backup: false`. Unlike a missing file, it overrules the traces that {@link mayHaveArchive} looks for. */
+const NONE = 'none';
+
+/** An archive that a store has owned. */
+export interface KnownArchive {
+  /** Identifies the store across recoveries, in case the file outlives it. */
+  readonly logId: string;
+  readonly archive: string;
+  readonly endpoint?: string | undefined;
+  readonly region?: string | undefined;
+}
+
+const KNOWN_ARCHIVE = objectOf<KnownArchive>({
+  logId: string,
+  archive: string,
+  endpoint: optional(string),
+  region: optional(string),
+});
+
+const readJson = (dir: string, name: string) =>
+  parseJson(attempt(() => readFileSync(join(dir, name), 'utf8')) ?? '');
+
+/** Returns undefined if the file is missing or damaged, or the store's backups were ended. */
+export function readKnownArchive(dir: string): KnownArchive | undefined {
+  const known = readJson(dir, FILE);
+  return KNOWN_ARCHIVE(known) === undefined ? known : undefined;
+}
+
+/** Whether a store without a {@link KnownArchive} has had the `backup` option. Release 0.1.0 did not record the location. */
+export function mayHaveArchive(dir: string, { origin }: BootstrapRecord): boolean {
+  if (readJson(dir, FILE) === NONE) return false;
+  // A store that was restored with `backup.readOnly` has an origin, but no claim.
+  if (origin !== undefined) return origin.claim !== undefined;
+  return readJson(dir, 'store-options')?.inForce?.backup !== undefined;
+}
+
+/** Records the archive, unless `dir` no longer holds that store (rule I8). Returns false if it must be tried again. */
+export function rememberArchive(dir: string, known: KnownArchive): boolean {
+  return attempt(() => readBootstrap(dir)?.logId === known.logId && store(dir, known)) === true;
+}
+
+/** Records that the store has no archive any more. Returns false if it must be tried again. */
+export function forgetArchive(dir: string): boolean {
+  return attempt(() => store(dir, NONE)) === true;
+}
+
+function store(dir: string, content: KnownArchive | typeof NONE): true {
+  const text = JSON.stringify(content);
+  if (JSON.stringify(readJson(dir, FILE)) !== text) replaceFile(join(dir, FILE), `${text}\n`);
+  return true;
+}
