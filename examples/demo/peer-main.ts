@@ -50,7 +50,7 @@ async function openStore(options: PeerOptions): Promise<null> {
     if (!hasStarted) void send({ type: 'started' });
     hasStarted = true;
   };
-  const store = await open({ ...settings, name, peers, secret, shards, ...(dir && { dir }), on: { peer } });
+  const store = await open({ ...settings, name, peers, secret, shards, dir, on: { peer } });
   opened = { store, name, shards };
   void reportStatus(store);
   return null;

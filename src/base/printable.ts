@@ -15,7 +15,7 @@ export function visible(text: string): string {
 
 /** Like {@link printable}, for output with several lines, such as a table or indented JSON. */
 export function printableLines(text: string): string {
-  return text.replaceAll(/(?![\t\n])[\p{Cc}\p{Zl}\p{Zp}]/gu, escaped);
+  return text.replaceAll(/[[\p{Cc}\p{Zl}\p{Zp}]--[\t\n]]/gv, escaped);
 }
 
 /** Returns a value as one line of JSON. `JSON.stringify` alone keeps U+007F to U+009F, which terminals obey. */

@@ -82,6 +82,11 @@ export function checkSpelling(env: Environment): void {
   for (const [name, text] of Object.entries(env)) {
     if (text === undefined || known.includes(name) || isServiceLink(name, text)) continue;
     if (LINK_DETAIL.test(`${name}=${text}`)) continue;
+    // Node.js reads such a file as one variable, whose name starts with the two bytes of the byte order mark.
+    if (name.startsWith('\ufffd\ufffd'))
+      throw new TypeError(
+        'the variables come from a file in UTF-16, which Node.js cannot read; save it as UTF-8',
+      );
     const flaw = name.includes('HOLDFAST_') ? flawOf(name) : undefined;
     if (flaw !== undefined)
       throw new TypeError(

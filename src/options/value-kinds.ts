@@ -315,10 +315,10 @@ export const redisAddresses = oneOrMore('`redis://` address', (value, name) =>
 );
 
 /**
- * Also matches a JSON array that is cut off, has lost its inner quotes to a shell, or has kept its outer quotes, as with
- * `docker --env-file`. None of them may pass as one secret.
+ * Also matches a JSON array that is cut off, follows a comment, has lost its inner quotes to a shell, or has kept its outer
+ * quotes, as with `docker --env-file`. None of them may pass as one secret.
  */
-const LOOKS_LIKE_LIST = /^(['"]?)\s*\[(\s*"|.*\]\s*\1$)/s;
+const LOOKS_LIKE_LIST = /^(['"]?)\s*\[(\s*"|.*\]\s*\1$)|\n\s*\[\s*"/s;
 const secretList = oneOrMore('string', (value, name) => checkSecretText(checks.text(value, name), name));
 /** JSON shows every character, so a secret in it is taken as it is. */
 const exactSecretList = oneOrMore('string', checks.text);

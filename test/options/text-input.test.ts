@@ -4,9 +4,11 @@ import { join } from 'node:path';
 import { Keyspace, open, optionsFromEnv } from 'holdfast';
 import { afterAll, describe, expect, test } from 'vitest';
 import { checkOpenOptions } from '../../dist/options/open.js';
-import { run } from '../cli/run-cli.ts';
+import { run, startInTest } from '../cli/run-cli.ts';
 import { Workers } from '../cluster/sharing/workers.ts';
+import { smallFile } from '../rdb/build.ts';
 import { temporaryDirectory } from '../support/cluster.ts';
+import { startProgram } from '../support/program.ts';
 
 const root = temporaryDirectory();
 afterAll(root.remove);
@@ -105,6 +107,31 @@ test('the error for a variable shows its invisible characters', () => {
   );
 });
 
+test('a list of secrets below a comment does not pass as one secret', () => {
+  expect(() => checkOpenOptions({ secret: '# step 1\n["old","new"]' })).toThrow('is not a JSON array');
+});
+
+test('commands check the text of their own flags', { timeout: 30_000 }, async () => {
+  const notify = { HOLDFAST_NOTIFY: 'page-me\r' };
+  expect((await run(['serve', '--resp-port', '0'], notify)).stderr).toContain(
+    '--notify ends with a carriage',
+  );
+  for (const command of [['dev'], ['rdb', 'restore', fileWith(smallFile())]]) {
+    const { stderr } = await startInTest([...command, '--dir', '~/data'], {}, root.path).ended;
+    expect(stderr).toContain('"~", which only a shell');
+  }
+  expect(existsSync(join(root.path, '~'))).toBe(false);
+});
+
+test('an env file in UTF-16 is refused, although none of its variables arrive', async () => {
+  const file = fileWith(utf16(`${BOM}HOLDFAST_DIR=data\r\n`));
+  const program = "import { optionsFromEnv } from 'holdfast'; optionsFromEnv();";
+  const args = [`--env-file=${file}`, '--input-type=module', '--eval', program];
+  expect((await startProgram(process.execPath, args, { env: {} }).ended).stderr).toContain(
+    'a file in UTF-16',
+  );
+});
+
 test('maxMemory: 0 means no limit', () => {
   expect(optionsFromEnv({}, { HOLDFAST_MAX_MEMORY: '0' })).toEqual({ maxMemory: 0 });
   using keys = new Keyspace({ maxMemory: 0 });
@@ -118,6 +145,7 @@ describe('an ACL file', () => {
 
   test.each([
     `${BOM}${USER}\r\n`,
+    `# users\r${USER}\r`,
     `${USER} -hotkeys -vadd -@array -json.set\n`,
     Buffer.concat([Buffer.from(`${USER}\n`), Buffer.from('user binary ~\xff* (%R~\xfe)\n', 'latin1')]),
   ])('is read as %j', async (content) => {
@@ -130,6 +158,7 @@ describe('an ACL file', () => {
   test.each([
     [utf16(BOM + USER), 'is not UTF-8 text'],
     [Buffer.from(USER, 'latin1'), 'is not UTF-8 text'],
+    [USER.replaceAll(' ', '\u00a0'), 'found the invisible character \\u00a0'],
     [`${USER} -flushal`, 'rule 5: Unknown command or category name in ACL (-flushal)'],
   ])('is refused as %j', (content, cause) => expect(openWith(content)).rejects.toThrow(cause));
 });

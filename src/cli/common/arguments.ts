@@ -25,6 +25,9 @@ export function wholeNumber(min: number, max: number): (text: string) => number 
 /** A port to listen on, or 0 for a free one. */
 export const port = wholeNumber(0, 65_535);
 
+/** A path without what only a shell would have expanded or removed. */
+export const pathText = parserOf(syntax.path('path'));
+
 /** `one,two`. */
 export function wordList(text: string): string[] {
   return text.split(',').flatMap((word) => word.trim() || []);

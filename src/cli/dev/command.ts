@@ -1,6 +1,6 @@
 /** `holdfast dev`: a single store with a RESP server and a writable console. */
-import { resolve } from 'node:path';
 import { HoldfastError } from '../../base/errors.ts';
+import { directory } from '../../base/option-checks.ts';
 import type { ConsoleServer } from '../../entries/console.ts';
 import { formatAddress, isAnyAddress } from '../../net/address.ts';
 import { optionsWithSecrets } from '../../options/environment.ts';
@@ -9,7 +9,7 @@ import type { OpenOptions } from '../../options/open.ts';
 import type { RespAddress } from '../../options/resp.ts';
 import { Health } from '../../status/health.ts';
 import { hasDesktop, openInBrowser } from '../common/browser.ts';
-import { asFileUse, UsageError } from '../common/failure.ts';
+import { asFileUse, asUsage, UsageError } from '../common/failure.ts';
 import { printLine } from '../common/output.ts';
 import { type ConsoleAddressFlags, startConsole, withoutToken } from '../serve/console.ts';
 import { loggerOf, printingLog } from '../serve/event-log.ts';
@@ -28,7 +28,7 @@ export interface DevOptions extends ConsoleAddressFlags {
 /** Runs the store until a signal or `SHUTDOWN` ends it. `values` are the flags that set options of `open()`. */
 export async function devCommand(values: ReadonlyMap<Flag, unknown>, flags: DevOptions): Promise<void> {
   const given = await asFileUse(() => optionsWithSecrets(values, {}));
-  const dir = flags.dir ? resolve(flags.dir) : projectDataDir(process.cwd());
+  const dir = flags.dir ? await asUsage(() => directory(flags.dir, '--dir')) : projectDataDir(process.cwd());
   refuseSecondProcess(dir);
   await refuseTakenPorts(flags, given.resp?.host);
   // With `everysec`, only a power failure can lose writes, and no write waits for the slow sync of a laptop.

@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { RDB_TYPES } from '../../rdb/filter.ts';
-import { serverAddresses, wholeNumber } from '../common/arguments.ts';
+import { pathText, serverAddresses, wholeNumber } from '../common/arguments.ts';
 import { newStoreFlags, timeoutFlag } from '../common/flags.ts';
 import { examples } from '../common/help.ts';
 import type { ConvertCommandOptions } from './convert.ts';
@@ -115,7 +115,9 @@ const ELSEWHERE =
 
 function dirFlag(other: 'from' | 'to', more = ''): Option {
   const description = `data directory of a running or stopped store without peers, instead of --${other}${more}`;
-  return new Option('--dir <path>', description).conflicts([other, 'cacert', 'cert', 'key', 'timeoutMs']);
+  return new Option('--dir <path>', description)
+    .argParser(pathText)
+    .conflicts([other, 'cacert', 'cert', 'key', 'timeoutMs']);
 }
 
 /** An empty `--dir` comes from an unset shell variable, and must not mean the working directory. */

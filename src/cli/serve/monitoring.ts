@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { rethrowBug } from '../../base/bugs.ts';
 import { HoldfastError } from '../../base/errors.ts';
 import { messageOf } from '../../base/kinds.ts';
+import { flawOf } from '../../base/text-input.ts';
 import { formatAddress } from '../../net/address.ts';
 import { isOneMachine, type OpenOptions } from '../../options/open.ts';
 import { Health } from '../../status/health.ts';
@@ -40,6 +41,9 @@ export class Monitoring {
     const { httpHost, httpPort, notify, json = false } = options;
     if (httpHost !== undefined && httpPort === undefined)
       throw new UsageError('--http-host needs --http-port');
+    // Quotes and line feeds are ordinary in a shell command. These two mistakes would only show at the first alert.
+    if (notify !== undefined && /\r|^["']https?:/.test(notify))
+      throw new UsageError(`--notify ${flawOf(notify) ?? 'starts with a quote'}`);
     checkConsoleFlags(options);
     const print = printingLog(json);
     this.#options = options;

@@ -3,6 +3,7 @@
 import { rethrowBug } from '../../base/bugs.ts';
 import { HoldfastError } from '../../base/errors.ts';
 import { messageOf } from '../../base/kinds.ts';
+import { visible } from '../../base/printable.ts';
 import { decodeTextFile } from '../../base/text-input.ts';
 import { native } from '../../native/addon.ts';
 import type { CheckedRespOptions } from '../../options/resp.ts';
@@ -13,7 +14,6 @@ import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } 
 /** Size of all users as JSON. */
 const STATE_BYTES_MAX = 4 * 1024 * 1024;
 const PATTERN = /(?<=[\t (])(%[RW]+)?[~&][^\t-\r ]*/gi;
-/** Only such a rule is quoted in an error. Another word may be a password. */
 const COMMAND_RULE = /^[+-]@?[a-z][a-z.|_-]*$/i;
 const EVERYTHING = ['on', 'nopass', '~*', '&*', '+@all'];
 
@@ -44,6 +44,15 @@ class InvalidUserError extends TypeError {
   readonly code = 'ERR_INVALID_ARG_VALUE';
 }
 
+/** Ends the error for an invalid word. Only a rule for a command is quoted, because another word may be a password. */
+function hintFor(word: string): string {
+  if (COMMAND_RULE.test(word)) return ` (${word})`;
+  const hidden = [...Buffer.from(word, 'latin1').toString()].find(
+    (character) => visible(character) !== character,
+  );
+  return hidden === undefined ? '' : ` (found the invisible character ${visible(hidden)})`;
+}
+
 /** `place` names the option or the line in errors. */
 function parseUser(place: string, name: string, words: readonly string[]): User {
   if (name === '' || SEPARATOR.test(name))
@@ -52,9 +61,9 @@ function parseUser(place: string, name: string, words: readonly string[]): User 
     return withRules(newUser(name), words);
   } catch (error) {
     if (!(error instanceof RuleError)) throw error;
-    const rule = words[error.at] ?? '';
-    const shown = COMMAND_RULE.test(rule) ? ` (${rule})` : '';
-    throw new InvalidUserError(`${place}, rule ${error.at + 1}: ${error.message}${shown}`);
+    throw new InvalidUserError(
+      `${place}, rule ${error.at + 1}: ${error.message}${hintFor(words[error.at] ?? '')}`,
+    );
   }
 }
 
@@ -80,11 +89,12 @@ export async function readUsers(file: string, passwordHash: string | undefined):
   // Keys and channels are binary, and `ACL SAVE` writes their patterns as they are. Everything else must be text.
   decodeTextFile(Buffer.from(text.replaceAll(PATTERN, ''), 'latin1'), file);
   const users = new Map<string, User>();
-  text.split('\n').forEach((line, at) => {
+  text.split(/\r*\n|\r/).forEach((line, at) => {
     const [keyword = '#', name = '', ...words] = wordsOf(line);
     const place = `${file}:${at + 1}`;
     if (keyword.startsWith('#')) return;
-    if (keyword !== 'user') throw new InvalidUserError(`${place}: a line must start with "user"`);
+    if (keyword !== 'user')
+      throw new InvalidUserError(`${place}: a line must start with "user"${hintFor(keyword)}`);
     if (users.has(name)) throw new InvalidUserError(`${place}: an earlier line has the same user`);
     users.set(name, parseUser(place, name, words));
   });
