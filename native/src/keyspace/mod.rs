@@ -549,7 +549,12 @@ impl Keyspace {
         self.note_write();
         // A snapshot has no access times.
         self.set_access_cursor(Some(0));
-        self.notifier(0).flushed();
+        // With a log, this is a snapshot, after which the history restarts. A feed that is read before that must not
+        // report a flush, which would make a mirror delete its data.
+        match self.follows_log() {
+            true => self.notifier(0).invalidate_all(),
+            false => self.notifier(0).flushed(),
+        }
         self.listeners.backlog.invalidate();
         drop(guards);
         self.wake_for_any_change();

@@ -4,7 +4,10 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import * as fc from 'fast-check';
 import { Keyspace, open } from 'holdfast';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { localSources } from '../../../dist/commands/feeds/local-sources.js';
+import { native } from '../../../dist/native/addon.js';
+import { loadFile } from '../../../dist/rdb/index.js';
 import { RawClient } from '../../resp-server/raw-client.ts';
 import { temporaryDirectory } from '../../support/cluster.ts';
 import { lightClient, PATIENT, take } from './support.ts';
@@ -200,4 +203,16 @@ test('a subscription keeps its thread alive, and ends with it', async () => {
   expect((await replies.next()).value?.message).toBe('hello');
   await worker.terminate();
   expect(keyspace.publish('ping', '')).toBe(0);
+});
+
+test('a feed that is read while a snapshot is installed reports no flush, and then loses its position', async () => {
+  const machine = native.machineCreate();
+  const source = localSources([machine]).changes(Buffer.from('*'), false);
+  onTestFinished(() => void [source.close(), native.machineClose(machine)]);
+  const position = await source.now();
+  await loadFile('test/rdb/testdata/redis-7.0.rdb', machine);
+  // A page ends with the next position.
+  expect(await source.read(position)).toEqual([[position]]);
+  native.machineRestore(machine, 10, native.machineSave(machine));
+  await expect(source.read(position)).rejects.toMatchObject(LOST);
 });

@@ -240,6 +240,11 @@ impl Notifier<'_> {
         if self.is_recorded() {
             self.listeners.history.record(Cause::Flush, b"");
         }
+        self.invalidate_all();
+    }
+
+    /// Tells client-side caches that all keys may have changed.
+    pub(in crate::keyspace) fn invalidate_all(self) {
         if self.listeners.history.partial.route_flush() {
             self.listeners.script_page.reveal();
             self.listeners.broker.invalidate_all();
