@@ -86,6 +86,7 @@ use blocking::{BlockedClients, ChangedKeys};
 use memory::access::Tracking;
 use memory::eviction::Pool;
 use memory::hints::Hints;
+use memory::pacing::Pacing;
 use smallvec::SmallVec;
 use snapshot::{KeyspaceSnapshot, RemovedEntry};
 use std::sync::Arc;
@@ -203,7 +204,7 @@ pub struct Keyspace {
     pool: Mutex<Pool>,
     hints: Hints,
     /// See [`memory::pacing`].
-    ceiling: Mutex<Option<usize>>,
+    pacing: Mutex<Pacing>,
     evicted: AtomicU64,
     /// See [`Keyspace::recent_statistics`].
     last_statistics: Mutex<Statistics>,
@@ -267,7 +268,7 @@ impl Keyspace {
             has_watched: AtomicBool::new(false),
             pool: Mutex::default(),
             hints: Hints::default(),
-            ceiling: Mutex::default(),
+            pacing: Mutex::default(),
             evicted: AtomicU64::new(0),
             last_statistics: Mutex::default(),
             peak_bytes: AtomicUsize::new(0),

@@ -48,6 +48,7 @@ pub fn register(keyspace: Keyspace) -> (u32, Arc<Registered>) {
         machine: MachineState::default(),
     });
     REGISTRY.write().insert(id, State::Open(registered.clone()));
+    registered.join_siblings();
     cron::watch(&registered);
     (id, registered)
 }

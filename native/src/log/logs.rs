@@ -8,6 +8,7 @@ use super::{
     Call, Entries, Fault, LONG_AGO, Machine, Mailbox, MemberId, Ms, NEVER, Options, ReadWait, ShardLog,
     Submission, Time, invariant,
 };
+use crate::keyspace::registry::Registered;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -25,6 +26,9 @@ pub struct Logs<M> {
     /// The shard that the next [`Logs::advance`] starts with. Rotates, so that a busy shard cannot keep starving the
     /// same shards of time and outbox space (rule G3).
     first: usize,
+    /// After the last [`Logs::advance`]: the bytes by which the shards exceeded their memory limit, and a number that
+    /// changes with each eviction of this process.
+    memory: (usize, u64),
     mailbox: Arc<Mailbox>,
     /// Scratch buffer, kept to reuse its allocation.
     calls: VecDeque<Call>,
@@ -48,6 +52,7 @@ impl<M: Machine> Logs<M> {
             suspended: BTreeMap::new(),
             step_at: Vec::new(),
             first: 0,
+            memory: (0, 0),
             mailbox,
             calls: VecDeque::new(),
             lanes: Lanes::default(),
@@ -151,6 +156,9 @@ impl<M: Machine> Logs<M> {
             }
             self.step(shard, time, &is_late)?;
         }
+        if has_stepped && count > 1 && self.shards.iter().flatten().any(|log| log.leader.is_some()) {
+            self.share_evictions(time.now);
+        }
         // The disk thread is woken after all steps, so that it can sync the writes of all shards together.
         for log in self.shards.iter().flatten().filter(|log| log.is_writing()) {
             log.entries.queue().inspect(|queue| queue.wake());
@@ -158,6 +166,36 @@ impl<M: Machine> Logs<M> {
         self.mailbox.replies.iter().for_each(|queue| queue.wake());
         self.write_lanes(time.now);
         Ok(self.next_step_at())
+    }
+
+    /// Lets each shard that this process leads check the memory limit if the excess has changed. The keys to evict for a
+    /// write may be in an idle shard, and the requests of another shard may wait for them (rule D4).
+    fn share_evictions(&mut self, now: Ms) {
+        let mut registered = self.shards.iter().flatten().map(|log| log.machine.registered());
+        let Some(first) = registered.next().flatten() else {
+            return;
+        };
+        let excess = first.keyspace.evictable_excess();
+        // Segments report their memory in steps, so an eviction can leave the excess as it was.
+        let evicted = |log: &ShardLog<M>| log.proposing.evicting.min(log.entries.applied());
+        let evictions = self.shards.iter().flatten().map(evicted).sum();
+        let before = std::mem::replace(&mut self.memory, (excess, evictions));
+        let highest = excess.max(before.0);
+        if highest == 0 || self.memory == before {
+            return;
+        }
+        // A shard that replays its log can hold keys that a later entry deletes, so its memory proves nothing.
+        let is_ready = |shard: Option<Arc<Registered>>| shard.is_some_and(|shard| shard.machine.is_ready());
+        if !first.machine.is_ready() || !registered.all(is_ready) {
+            return;
+        }
+        let is_urgent = first.keyspace.is_urgent(highest);
+        for (log, step_at) in self.shards.iter_mut().zip(&mut self.step_at) {
+            if let Some(log) = log.as_mut().filter(|log| log.leader.is_some()) {
+                let check_at = log.proposing.check_memory(now, is_urgent);
+                *step_at = step_at.min(if check_at > now { check_at } else { AT_ONCE });
+            }
+        }
     }
 
     pub(super) fn next_step_at(&self) -> Ms {

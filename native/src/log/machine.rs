@@ -16,7 +16,7 @@ pub struct Room {
     pub eviction: Option<Vec<u8>>,
     /// Whether more keys must be evicted after this entry's, even if no further request arrives.
     pub needs_more: bool,
-    /// Whether the entry carries no client requests, because earlier ones have added more than has been evicted.
+    /// Whether the entry carries no client requests, because earlier ones have added more than the shards have evicted.
     pub holds_requests: bool,
 }
 

@@ -15,6 +15,8 @@ const ENTRY_BYTES_MAX: u64 = 256 * 1024;
 /// keys expire (rule D3). The interval depends on when the next key expires.
 const CLOCK_CHECK_MS_MIN: Ms = 20.0;
 const CLOCK_CHECK_MS_MAX: Ms = 400.0;
+/// How often a shard without requests evicts for those of other shards, unless they are about to wait for that.
+const EVICTION_INTERVAL_MS: Ms = 20.0;
 /// How many commit latency samples are buffered for the driver. Further samples are dropped.
 const DURATIONS_MAX: usize = 65_536;
 
@@ -38,9 +40,11 @@ pub struct Proposing {
     pub(super) clock_at: Ms,
     /// The index of the last entry proposed in this term, and of the last such entry that evicts keys.
     proposed: Index,
-    evicting: Index,
-    /// When to continue an unfinished eviction if no request arrives.
-    evict_at: Ms,
+    pub(super) evicting: Index,
+    /// When to continue an unfinished eviction, or to evict for the requests of other shards, if no request arrives.
+    pub(super) evict_at: Ms,
+    /// When the leader last checked the memory limit.
+    checked_at: Ms,
 }
 
 impl Proposing {
@@ -57,6 +61,7 @@ impl Proposing {
             proposed: 0,
             evicting: 0,
             evict_at: NEVER,
+            checked_at: LONG_AGO,
         }
     }
 
@@ -72,6 +77,18 @@ impl Proposing {
                 self.durations.push(now - at);
             }
         }
+    }
+
+    /// Makes the leader check the limit that it shares with other shards, and returns when it will. A busy shard does so
+    /// anyway, so only an idle one needs an entry of its own.
+    pub(super) fn check_memory(&mut self, now: Ms, is_urgent: bool) -> Ms {
+        let due_at = if is_urgent {
+            now
+        } else {
+            self.checked_at + EVICTION_INTERVAL_MS
+        };
+        self.evict_at = self.evict_at.min(due_at.max(now));
+        self.evict_at
     }
 
     /// Makes the leader check for expired keys soon, because the entry just applied may have set an earlier expiry.
@@ -112,9 +129,7 @@ impl<M: Machine> ShardLog<M> {
 
     /// On a leader, appends the waiting batches, or an empty entry if the time recorded in the log must advance.
     pub(super) fn propose(&mut self, time: Time) -> Result<(), Fault> {
-        while self.may_propose_batches(time.now) {
-            self.propose_batches(time)?;
-        }
+        while self.may_propose_batches(time.now) && self.propose_batches(time)? {}
         if self.leader.is_some() && time.now >= self.proposing.clock_at {
             self.check_clock(time)?;
         }
@@ -138,9 +153,21 @@ impl<M: Machine> ShardLog<M> {
 
     /// Appends an entry with queued batches. Under a memory limit, the entry first lists the keys to evict. Eviction
     /// alone is not enough, because a short script or a few `COPY` commands can add gigabytes, so the entry also
-    /// records how many bytes its requests may add (rule D4).
-    fn propose_batches(&mut self, time: Time) -> Result<(), Fault> {
+    /// records how many bytes its requests may add (rule D4). Returns false if there is nothing to append.
+    fn propose_batches(&mut self, time: Time) -> Result<bool, Fault> {
         let (room, index) = (self.machine.room()?, self.entries.last_index() + 1);
+        self.proposing.checked_at = time.now;
+        self.proposing.evict_at = match room.as_ref().filter(|room| room.needs_more) {
+            Some(room) if room.eviction.is_some() => time.now,
+            // A slow read has locked the keys.
+            Some(_) => time.now + CLOCK_CHECK_MS_MAX,
+            None => NEVER,
+        };
+        let holds_requests = room.as_ref().is_some_and(|room| room.holds_requests);
+        let has_requests = !holds_requests && self.proposing.queue.next_bytes().is_some();
+        if !has_requests && room.as_ref().is_none_or(|room| room.eviction.is_none()) {
+            return Ok(false);
+        }
         let mut payload = PayloadWriter::new(PayloadHeader {
             seed: self.proposing.random.next_u64(),
             is_full: room.as_ref().is_some_and(|room| room.is_full),
@@ -156,17 +183,11 @@ impl<M: Machine> ShardLog<M> {
                 self.proposing.evicting = index;
             }
         }
-        self.proposing.evict_at = match room.as_ref().filter(|room| room.needs_more) {
-            Some(room) if room.eviction.is_some() => time.now,
-            // A slow read has locked the keys.
-            Some(_) => time.now + CLOCK_CHECK_MS_MAX,
-            None => NEVER,
-        };
-        if !room.is_some_and(|room| room.holds_requests) {
+        if has_requests {
             self.take_batches(index, &mut payload);
         }
         self.append_proposal(time.now, &payload.finish());
-        Ok(())
+        Ok(true)
     }
 
     /// Moves the first batch, if any, into the entry at `index`, and then as many as fit.

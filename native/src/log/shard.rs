@@ -279,7 +279,12 @@ impl<M: Machine> ShardLog<M> {
         let has_unsent = self.leader_id != 0 && self.own.session.has_unsent();
         let waits = was_congested || has_unsent || self.proposing.queue.next_bytes().is_some();
         let retry_at = if waits { now + RETRY_MS } else { NEVER };
-        let as_leader = |leader: &Leader| leader.wake_at().min(self.proposing.clock_at);
+        // An eviction that is already due is held up like a queued request.
+        let evict_at = match self.proposing.evict_at {
+            at if at > now => at,
+            _ => now + RETRY_MS,
+        };
+        let as_leader = |leader: &Leader| leader.wake_at().min(self.proposing.clock_at).min(evict_at);
         let leader_at = self.leader.as_ref().map_or(NEVER, as_leader);
         retry_at
             .min(leader_at)

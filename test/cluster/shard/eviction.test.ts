@@ -1,7 +1,7 @@
 /** Peers with a memory limit: a key that the leader evicts is removed on every peer. */
-import type { Store } from 'holdfast';
+import { open, type Store } from 'holdfast';
 import { expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 
 const MIB = 1024 * 1024;
 const VALUE = 'v'.repeat(100);
@@ -77,4 +77,51 @@ test('enforce one limit across several shards', { timeout: 60_000 }, async () =>
   const kept = await cluster.store('a').dbsize();
   expect(kept).toBeGreaterThan(8_000);
   expect(kept).toBeLessThan(30_000);
+});
+
+const PAGE = 'p'.repeat(20_000);
+const keysOf = (prefix: string, length: number) => Array.from({ length }, (_, at) => `${prefix}:${at}`);
+/** More than one of four shards can make room for. The hash tag belongs to shard 0. */
+const JOBS = keysOf('{b}job', 500);
+
+test('evict from idle shards with other leaders, and refuse writes only when none has a key to evict', {
+  timeout: 60_000,
+}, async () => {
+  await using cluster = await TestCluster.open({
+    shards: 4,
+    maxMemory: 16 * MIB,
+    maxMemoryPolicy: 'volatile-lru',
+  });
+  const store = await cluster.leader(0);
+  for (const shard of [1, 2, 3]) await store.transfer(shard);
+  await Promise.all(keysOf('page', 800).map((key) => store.set(key, PAGE, { ex: 3600 })));
+  await Promise.all(JOBS.map((key) => store.set(key, PAGE)));
+  expect(await store.exists(JOBS)).toBe(JOBS.length);
+  const fill = async () => {
+    for (let batch = 0; batch < 50; batch++)
+      await Promise.all(keysOf(`{b}more:${batch}`, 10).map((key) => store.set(key, PAGE)));
+  };
+  await expect(fill()).rejects.toMatchObject({ code: 'OOM' });
+  expect(await store.keys('page:*')).toEqual([]);
+  expect(await store.dbsize()).toBeLessThan((17 * MIB) / PAGE.length);
+  await equalDigests(cluster);
+});
+
+test('evict the oldest keys of all shards, and not the new ones of the busy shard', {
+  timeout: 60_000,
+}, async () => {
+  using dir = temporaryDirectory();
+  await using store = await open({
+    dir: dir.path,
+    shards: 4,
+    maxMemory: 16 * MIB,
+    maxMemoryPolicy: 'allkeys-lru',
+  });
+  await Promise.all(keysOf('page', 750).map((key) => store.set(key, PAGE)));
+  await expect
+    .poll(() => store.call('OBJECT', 'IDLETIME', 'page:749'), { timeout: 10_000 })
+    .toBeGreaterThan(0);
+  for (const key of JOBS) await store.set(key, PAGE);
+  expect(await store.exists(JOBS)).toBeGreaterThan(0.8 * JOBS.length);
+  expect(await store.dbsize()).toBeLessThan((17 * MIB) / PAGE.length);
 });

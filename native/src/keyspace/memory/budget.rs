@@ -9,6 +9,7 @@ mod partial;
 use crate::keyspace::SEGMENTS;
 use crate::keyspace::cron;
 use crate::keyspace::memory::access::Tracking;
+use crate::keyspace::memory::shares::Siblings;
 use crate::keyspace::table::stripe::Stripe;
 use crate::sync::Mutex;
 use std::sync::Arc;
@@ -130,6 +131,7 @@ pub struct Budget {
     /// Memory use of all keyspaces that share the limit.
     total: Arc<Count>,
     own: Count,
+    pub(super) siblings: Arc<Mutex<Siblings>>,
     /// See [`Budget::add_overdue`].
     pub(in crate::keyspace) overdue: AtomicUsize,
 }
@@ -150,6 +152,7 @@ impl Budget {
             partial: partial::Extension::default(),
             total: Arc::default(),
             own: Count::default(),
+            siblings: Arc::default(),
             overdue: AtomicUsize::new(0),
         };
         budget.set_limit(limit);
@@ -160,6 +163,7 @@ impl Budget {
     pub fn share(&self) -> Budget {
         let mut shared = Budget::new(self.limit());
         shared.total = self.total.clone();
+        shared.siblings = self.siblings.clone();
         shared
     }
 
@@ -230,23 +234,21 @@ impl Budget {
             .fetch_add(bytes.min(self.excess()), Ordering::Relaxed);
     }
 
-    /// Returns the bytes that this keyspace has to free: a part of the excess in proportion to its memory
-    /// use.
+    /// Returns the bytes by which all keyspaces together exceed the limit.
+    pub(super) fn total_excess(&self) -> usize {
+        self.bytes().map_or(0, |bytes| self.used().saturating_sub(bytes))
+    }
+
+    /// Returns a part of the excess in proportion to the memory use of this keyspace.
     pub(in crate::keyspace) fn excess(&self) -> usize {
         let used = self.used();
         let own = self.own().min(used);
-        let excess = self.bytes().map_or(0, |bytes| used.saturating_sub(bytes));
-        (excess as u128 * own as u128).div_ceil(used.max(1) as u128) as usize
+        (self.total_excess() as u128 * own as u128).div_ceil(used.max(1) as u128) as usize
     }
 
     /// Returns the memory use of this keyspace alone.
     pub(in crate::keyspace) fn own(&self) -> usize {
         self.own.0.load(Ordering::Relaxed).max(0) as usize
-    }
-
-    /// Converts a part of [`Budget::excess`] to the same part of the excess of all keyspaces.
-    pub(in crate::keyspace) fn scale_to_all(&self, bytes: usize) -> usize {
-        (bytes as u128 * self.used() as u128 / self.own().max(bytes).max(1) as u128) as usize
     }
 
     pub(in crate::keyspace) fn add(&self, bytes: isize) {

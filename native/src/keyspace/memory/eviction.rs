@@ -147,10 +147,10 @@ impl Keyspace {
         self.limit().policy.is_volatile()
     }
 
-    /// Chooses keys to evict for a keyspace that follows a log, in which evictions are entries. Does not
-    /// remove them, and skips locked keys. Also returns whether a command that needs memory may run
+    /// Chooses `excess` bytes of keys for a keyspace that follows a log, in which evictions are entries. Does
+    /// not remove them, and skips locked keys. Also returns whether a command that needs memory may run
     /// afterwards, and the memory of the keys.
-    pub(in crate::keyspace) fn choose_victims(&self) -> (Vec<DatabaseKey>, Pressure, usize) {
+    pub(in crate::keyspace) fn choose_victims(&self, excess: usize) -> (Vec<DatabaseKey>, Pressure, usize) {
         let (mut chosen, mut taken) = (Vec::new(), HashSet::new());
         let Some(budget) = self.budget().filter(|budget| budget.is_exceeded()) else {
             return (chosen, Pressure::Fits, 0);
@@ -158,7 +158,7 @@ impl Keyspace {
         let mut pool = self.pool.lock();
         pool.skipped = false;
         let until_ns = clock::boottime_ns() + VICTIMS_NS;
-        let (excess, mut bytes, mut exhausted) = (budget.excess(), 0, false);
+        let (mut bytes, mut exhausted) = (0, false);
         while bytes < excess && chosen.len() < VICTIMS_MAX {
             let Some(victim) = self.draw(&mut pool, budget, &taken) else {
                 // `volatile-ttl` sees only the first key of each segment, so it finds more once these are evicted.
@@ -320,7 +320,7 @@ impl Keyspace {
 }
 
 /// Calls `offer` with at most `count` entries that the policy may evict.
-fn sample(
+pub(super) fn sample(
     segment: &Segment,
     policy: Policy,
     (position, random): (u64, u64),
@@ -339,8 +339,10 @@ fn sample(
     }
 }
 
-fn score(entry: &Entry, policy: Policy, tracking: Tracking, now_s: u32) -> u64 {
+/// Keys with higher scores are evicted first.
+pub(super) fn score(entry: &Entry, policy: Policy, tracking: Tracking, now_s: u32) -> u64 {
     match (policy, tracking) {
+        (Policy::AllKeysRandom | Policy::VolatileRandom, _) => 0,
         (Policy::VolatileTtl, _) => u64::MAX - entry.expire_at().unwrap_or(i64::MAX).max(0) as u64,
         (_, Tracking::Recency) => u64::from(access::idle_s(entry.access(), now_s)),
         (_, Tracking::Frequency) => u64::from(255 - access::frequency(entry.access(), now_s)),

@@ -7,5 +7,6 @@ pub(super) mod extent;
 pub(super) mod hints;
 pub(super) mod meter;
 pub(super) mod pacing;
+pub(super) mod shares;
 pub(super) mod size;
 pub(super) mod usage;

@@ -2,7 +2,9 @@
 
 use super::run;
 use crate::command::execute;
-use crate::keyspace::{Budget, EvictionPlan, Keyspace, MemoryLimit, Policy, Pressure, Scope, registry};
+use crate::keyspace::{
+    Budget, DatabaseKey, EvictionPlan, Keyspace, MemoryLimit, Policy, Pressure, Scope, registry,
+};
 use crate::reply::Reply;
 use std::assert_matches;
 use std::time::{Duration, Instant};
@@ -29,6 +31,10 @@ fn fill(keyspace: &Keyspace, keys: usize, option: &str) {
 
 fn used(keyspace: &Keyspace) -> usize {
     keyspace.statistics().memory()
+}
+
+fn choose_victims(keyspace: &Keyspace) -> (Vec<DatabaseKey>, Pressure, usize) {
+    keyspace.choose_victims(keyspace.budget.excess())
 }
 
 #[test]
@@ -62,7 +68,7 @@ fn a_shard_with_a_divided_limit_ignores_the_memory_of_other_shards() {
     fill(&small, 1_000, "");
     fill(&large, 100_000, "");
     assert!(used(&small) + used(&large) > 8 * MIB);
-    assert_eq!(small.choose_victims(), (Vec::new(), Pressure::Fits, 0));
+    assert_eq!(choose_victims(&small), (Vec::new(), Pressure::Fits, 0));
 
     fill(&small, 30_000, "");
     assert!(used(&small).abs_diff(2 * MIB) < 64 * 1024, "{}", used(&small));
@@ -222,7 +228,7 @@ fn keys_to_evict_stay_until_the_log_evicts_them() {
         Keyspace::with_log_clock(1).with_budget(budget.share()),
         Keyspace::with_log_clock(1).with_budget(budget),
     );
-    assert_eq!(left.choose_victims().1, Pressure::Fits);
+    assert_eq!(choose_victims(&left).1, Pressure::Fits);
     let value = "v".repeat(100);
     for n in 0..20_000 {
         let keyspace = if n % 4 == 0 { &left } else { &right };
@@ -232,7 +238,7 @@ fn keys_to_evict_stay_until_the_log_evicts_them() {
     let keys = (left.statistics().keys, right.statistics().keys);
     for _ in 0..1000 {
         for keyspace in [&left, &right] {
-            let (victims, pressure, _) = keyspace.choose_victims();
+            let (victims, pressure, _) = choose_victims(keyspace);
             assert_ne!(pressure, Pressure::Full);
             assert!(victims.iter().all(|(_, key)| keyspace.evict_key(0, key, false)));
         }
@@ -308,9 +314,9 @@ fn a_leader_chooses_no_victims_while_their_keys_are_locked() {
         execute(&keyspace, &[b"SET", key.as_bytes(), value.as_bytes()], 1, 1).expect("a log is not refused");
     }
     let reader = keyspace.db(Scope::All);
-    assert_eq!(keyspace.choose_victims(), (Vec::new(), Pressure::Fits, 0));
+    assert_eq!(choose_victims(&keyspace), (Vec::new(), Pressure::Fits, 0));
     drop(reader);
-    assert!(!keyspace.choose_victims().0.is_empty());
+    assert!(!choose_victims(&keyspace).0.is_empty());
 }
 
 #[test]
