@@ -42,11 +42,14 @@ export interface Pending {
   settle(replies: Buffer, start: number, end: number): void;
   reject(error: unknown): void;
   readonly sizeBytes: number;
+  /** Whether the caller keeps waiting after `timeoutMs` (rule X8). */
+  readonly isPatient: boolean;
 }
 
 /** A request and its promise. */
 export class PendingRequest<T> implements Pending {
   readonly sizeBytes: number;
+  readonly isPatient: boolean;
   readonly #decode: Decode<T>;
   readonly #resolve: (value: T) => void;
   readonly reject: (error: unknown) => void;
@@ -56,8 +59,10 @@ export class PendingRequest<T> implements Pending {
     decode: Decode<T>,
     resolve: (value: T) => void,
     reject: (error: unknown) => void,
+    isPatient = false,
   ) {
     this.sizeBytes = sizeBytes;
+    this.isPatient = isPatient;
     this.#decode = decode;
     this.#resolve = resolve;
     this.reject = reject;
@@ -177,7 +182,7 @@ export class ShardClient {
     this.#setPatient(isPatient);
     this.writer.writeChunk(requests, count);
     return new Promise((resolve) => {
-      const pending = new PendingBatch(batch, decode, resolve);
+      const pending = new PendingBatch(batch, decode, resolve, isPatient);
       for (let i = 0; i < count; i++) this.#pending.add(++this.#lastId, pending);
       this.#pendingBytes += count * pending.sizeBytes;
       this.#written();
@@ -232,6 +237,25 @@ export class ShardClient {
     }
   }
 
+  /**
+   * Returns a function that rejects the calls that are pending now with `TIMEOUT`, unless they have ended by then. The worker
+   * still holds such a request, so it counts against the limits of pending requests until its outcome arrives.
+   */
+  notePending(): (reason: string) => void {
+    const lastId = this.#lastId;
+    const barriers = this.#barriers.inFlight();
+    return (reason) => {
+      for (const barrier of barriers) barrier.reject(new HoldfastError('TIMEOUT', reason));
+      const { mayTakeEffect } = this;
+      const text = mayTakeEffect ? `${reason}; the request may still take effect` : reason;
+      this.#pending.replaceUpTo(lastId, (pending) => {
+        if (pending.isPatient) return pending;
+        pending.reject(new HoldfastError('TIMEOUT', text, { mayTakeEffect }));
+        return { sizeBytes: pending.sizeBytes, isPatient: true, settle() {}, reject() {} };
+      });
+    };
+  }
+
   /** Rejects all future requests with `error`. Requests in flight are unaffected. */
   close(error: HoldfastError): void {
     this.#refusal ??= error;
@@ -275,7 +299,7 @@ export class ShardClient {
     if (attempt !== undefined && this.mayTakeEffect) attempt.withdraw = () => this.#cancel(id);
     this.#pendingBytes += sizeBytes;
     const promise = new Promise<T>((resolve, reject) => {
-      this.#pending.add(id, new PendingRequest(sizeBytes, decode, resolve, reject));
+      this.#pending.add(id, new PendingRequest(sizeBytes, decode, resolve, reject, isPatient));
     });
     this.#written();
     return promise;
@@ -396,6 +420,8 @@ export class ShardClient {
     this.#flush();
     this.#pending.add(++this.#lastId, {
       sizeBytes: 0,
+      // Its barrier times out instead.
+      isPatient: true,
       settle: () => onEnd(true),
       reject: () => onEnd(false),
     });

@@ -42,6 +42,7 @@ import { Closing, type ClosingListener } from './closing.ts';
 import { LocalShards } from './local-shards.ts';
 import { type DirectoryRole, PeerState } from './peer-state.ts';
 import type { PeerPlatform } from './platform.ts';
+import { timeOutCalls } from './switch-timeouts.ts';
 import { portsOf, Threads } from './threads.ts';
 import { WorkerLink } from './worker-link.ts';
 
@@ -249,6 +250,10 @@ export class Peer {
   #switch(name: 'promoting' | 'handingOver', standby: Standby, steps: () => Promise<void>): void {
     const { promise: done, resolve } = deferred();
     this.#become({ name, standby, done });
+    const { dir, timeoutMs } = this.#options;
+    const action = name === 'promoting' ? 'take over' : 'hand over';
+    const reason = `the call waited ${timeoutMs} ms for this process to ${action} ${dir}, whose disk may be slow or hung`;
+    void done.then(timeOutCalls(this.link.mailbox.clients, this.clock, timeoutMs, reason));
     void steps()
       .catch((error) => this.fail(error))
       .finally(resolve);
@@ -347,8 +352,8 @@ export class Peer {
   }
 
   /**
-   * Called when a log write starts waiting for a resource. During a promotion or a handover, no shard is running that could
-   * time out the pending calls. So if it has not finished after `timeoutMs`, this faults the store to reject them.
+   * Called when a log write starts waiting for a resource. If a promotion or a handover has not finished
+   * `timeoutMs` later, this faults the store, because no shard is running that could serve reads meanwhile.
    */
   #limitSwitch(): void {
     const { switching } = this.state;

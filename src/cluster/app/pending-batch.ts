@@ -6,12 +6,19 @@ import type { Decode, Pending } from './client.ts';
 export class PendingBatch implements Pending {
   /** The average size of a request. */
   readonly sizeBytes: number;
+  readonly isPatient: boolean;
   readonly #batch: RequestBatch;
   readonly #decode: Decode<Encoded>;
   readonly #resolve: (replies: Encoded[]) => void;
   readonly #replies: Encoded[] = [];
 
-  constructor(batch: RequestBatch, decode: Decode<Encoded>, resolve: (replies: Encoded[]) => void) {
+  constructor(
+    batch: RequestBatch,
+    decode: Decode<Encoded>,
+    resolve: (replies: Encoded[]) => void,
+    isPatient: boolean,
+  ) {
+    this.isPatient = isPatient;
     this.sizeBytes = Math.ceil(batch.requests.length / batch.count);
     this.#batch = batch;
     this.#decode = decode;

@@ -51,6 +51,15 @@ export class PendingQueue<T> {
     }
   }
 
+  /** Replaces each item whose id is at most `lastId` by the result of `replace`, in order. */
+  replaceUpTo(lastId: number, replace: (item: T) => T): void {
+    for (const [id, item] of this.#stragglers) if (id <= lastId) this.#stragglers.set(id, replace(item));
+    for (let at = this.#head; at <= lastId - this.#firstId; at++) {
+      const item = this.#items[at];
+      if (item !== undefined) this.#items[at] = replace(item);
+    }
+  }
+
   /** Removes and returns all items, in order. */
   takeAll(): T[] {
     const items = [...this.#stragglers.values(), ...this.#items.filter((item) => item !== undefined)];

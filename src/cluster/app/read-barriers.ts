@@ -119,6 +119,11 @@ export class ReadBarriers {
     if (error !== undefined) this.#sent = this.#sent.filter((barrier) => !ended.has(barrier));
   }
 
+  /** Returns the barriers that were sent. One that is rejected keeps its place until its result arrives. */
+  inFlight(): ReadonlySet<Pick<Deferred, 'reject'>> {
+    return new Set([...this.#sent, ...this.#asked]);
+  }
+
   rejectAll(error: HoldfastError): void {
     for (const barrier of [...this.#sent.splice(0), ...this.#asked, this.#next]) barrier?.reject(error);
     this.#next = undefined;

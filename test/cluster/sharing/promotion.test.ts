@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { open, type StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { limits } from '../../../dist/base/limits.js';
+import { has } from '../../support/capabilities.ts';
 import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
 import { variants } from '../../support/effort.ts';
 import { freePort } from '../../support/ports.ts';
@@ -54,6 +55,17 @@ describe('without peers', () => {
     const digest = await last.ask('digest');
     await workers.end(last, 'kill');
     expect(await (await workers.start()).ask('digest')).toBe(digest);
+  });
+
+  test.runIf(has('Linux'))('calls time out while a promotion waits for a hung disk', async () => {
+    await using workers = new Workers();
+    const active = await workers.start();
+    const { worker, delaySyncs } = await workers.startWithFaultyDisk({ timeoutMs: 400 });
+    delaySyncs(600_000);
+    await workers.end(active, 'kill');
+    const timedOut = { code: 'TIMEOUT', message: expect.stringContaining(`take over ${workers.dir}`) };
+    await vi.waitFor(() => expect(worker.ask('call', 'GET', 'k')).rejects.toMatchObject(timedOut), SOON);
+    await expect(worker.ask('call', 'SET', 'k', 'v')).rejects.toMatchObject(timedOut);
   });
 
   test('blocked calls, subscriptions, feeds and locks continue, and no snapshot is read', async () => {

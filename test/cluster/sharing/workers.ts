@@ -44,12 +44,14 @@ export class Workers implements AsyncDisposable {
   }
 
   /** Like {@link start}. After `delaySyncs`, each sync of the process takes `ms` longer. Needs Linux. */
-  async startWithFaultyDisk(): Promise<{ worker: PeerProcess; delaySyncs(ms: number): void }> {
+  async startWithFaultyDisk(
+    own: OpenOptions = {},
+  ): Promise<{ worker: PeerProcess; delaySyncs(ms: number): void }> {
     const library = join(this.#temporary.path, 'faulty-system.so');
     const faults = join(this.#temporary.path, 'faults');
     buildFaultLibrary(library);
     writeFileSync(faults, Int32Array.of(0, 0));
-    const worker = await this.start({}, this.spawn(['env', `LD_PRELOAD=${library}`, `FAULTS=${faults}`]));
+    const worker = await this.start(own, this.spawn(['env', `LD_PRELOAD=${library}`, `FAULTS=${faults}`]));
     // Truncating the file would end the process, which has mapped it.
     return { worker, delaySyncs: (ms) => writeFileSync(faults, Int32Array.of(ms), { flag: 'r+' }) };
   }
