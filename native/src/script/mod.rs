@@ -34,7 +34,7 @@ pub use lua::planned_stop::{PlannedStop, with_planned_stop};
 pub use mentions::{Mentions, PendingScripts};
 pub use meter::{Limits, NO_SYSTEM_MEMORY};
 pub use outline::{CallSite, OUTLINED_BYTES_MAX, Outline};
-pub use source::{Flags, Function, Library, Script, Sha, sha_of};
+pub use source::{Flags, Function, Library, SOURCE_BYTES_MAX, Script, Sha, sha_of};
 
 /// The version of Redis that scripts see.
 pub const REDIS_VERSION: &str = "8.8.0";

@@ -4,8 +4,8 @@ use super::{Mentions, Outline};
 use crate::status::Status;
 use std::sync::OnceLock;
 
-/// Maximum size of a script or a library.
-const SOURCE_BYTES_MAX: usize = 4 << 20;
+/// Maximum size of a script or a library. `src/commands/request-size.ts` keeps longer ones out of the log.
+pub const SOURCE_BYTES_MAX: usize = 4 << 20;
 
 /// A SHA-1 digest as hexadecimal digits in lower case.
 pub type Sha = [u8; 40];

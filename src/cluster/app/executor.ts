@@ -19,7 +19,7 @@ import {
   type Request,
   type RequestBatch,
 } from '../../commands/executor.ts';
-import { argumentBytes, checkArgumentBytes } from '../../commands/request-size.ts';
+import { argumentBytes, checkArgumentBytes, checkCodeBytes } from '../../commands/request-size.ts';
 import { runsScript, withCaller } from '../../commands/script-caller.ts';
 import type { Bulk } from '../../commands/variants.ts';
 import { type Route, routeOf, routeOfAll } from '../../engine/router.ts';
@@ -147,6 +147,7 @@ function findsNothing(
 
 export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes: boolean): Promise<R> {
   const { requests, route } = operation;
+  for (const request of requests) checkCodeBytes(request);
   const clients = clientsOf(deps, route, requests[0]?.shards);
   // A refusal promises that the request has no effect, so no other shard may run it.
   const refusing = clients.find(isOutOfSpace);

@@ -212,3 +212,20 @@ test.each([false, true])(
     expect(await store.eval(`redis.call('del', 'large') ${INCR}`, { keys })).toBe(2);
   },
 );
+
+test('code above its limit is refused before it reaches a log', async () => {
+  using directory = temporaryDirectory();
+  await using store = await open({ dir: directory.path, shards: 2 });
+  const redis = createRedis(store);
+  const code = `--${'x'.repeat(4 << 20)}`;
+  const calls = [
+    store.call('EVAL', code, 0),
+    store.call('SCRIPT', 'LOAD', code),
+    store.call('FUNCTION', 'LOAD', 'REPLACE', `${LIBRARY}\n${code}`),
+    store.multi().call('EVAL', code, 0).exec(),
+    redis.eval(code, 1, TAGS[1] ?? '').finally(() => redis.disconnect()),
+  ];
+  await Promise.all(calls.map((call) => expect(call).rejects.toThrow('SCRIPT_LIMIT')));
+  for (const { logBytes } of (await store.status()).shards) expect(logBytes).toBeLessThan(1 << 20);
+  await expect(store.call('FUNCTION', 'RESTORE', Buffer.alloc(40 << 20))).rejects.toThrow('SCRIPT_LIMIT');
+});

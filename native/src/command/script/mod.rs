@@ -20,7 +20,7 @@ use super::subcommand::{self, dispatch, help};
 use super::{Args, CommandResult, Grows, Handler, Locks};
 use crate::keyspace::Db;
 use crate::reply::Reply;
-use crate::script::{Call, Origin, Script, sha_of};
+use crate::script::{Call, Origin, SOURCE_BYTES_MAX, Script, sha_of};
 use crate::status::Status;
 use caller::{Caller, WRAPPER_LENGTH};
 use function::FUNCTION;
@@ -110,7 +110,10 @@ fn cached(db: &Db<'_>, sha: &[u8], access: Access, origin: Origin) -> Option<Arc
 
 /// Compiles a script, and adds it to the catalog if the command may do so.
 fn load(db: &Db<'_>, source: &[u8], access: Access, origin: Origin) -> Result<Arc<Script>, Status> {
-    if let Some(known) = cached(db, &sha_of(source), access, origin) {
+    // A longer source is never cached, and hashing it would only delay its refusal.
+    if source.len() <= SOURCE_BYTES_MAX
+        && let Some(known) = cached(db, &sha_of(source), access, origin)
+    {
         return Ok(known);
     }
     let scripts = db.scripts();
