@@ -1,17 +1,22 @@
-import { rethrowBug } from '../base/bugs.ts';
+import { resolve } from 'node:path';
 import { digestOf } from '../base/digest.ts';
+import { HoldfastError } from '../base/errors.ts';
+import { codeOf, messageOf } from '../base/kinds.ts';
+import { untilAborted } from '../base/wait.ts';
+import type { NativeSnapshot, NativeSnapshotOptions } from '../native/addon.ts';
+import { inspect } from '../native/inspection.ts';
 import type { Consistency } from '../rdb/consistency.ts';
-import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.ts';
+import { digest, Jobs, type SaveOptions, type SaveResult, saveSnapshot, takeSnapshot } from '../rdb/index.ts';
 import { checkVersion, mayNeedNewerVersion } from '../rdb/save.ts';
 import type { LocalData } from './engine.ts';
+import { checkCopyIsComplete } from './upstream-status.ts';
 
 /** Options for `Store.save`. */
 export interface StoreSaveOptions extends SaveOptions {
   /**
-   * Only with `copies`: save the shards this process hosts as they are, even without a majority, so the latest writes
-   * may be missing. Other shards are fetched from their leaders, or skipped if they have no majority: see
-   * `missingShards` in the result. A file with missing shards never overwrites an existing file; the call rejects with
-   * `NOT_EMPTY`. Default: false.
+   * Save the data that this process has, even without a majority, so the latest writes may be missing. With `copies`,
+   * other shards are fetched from their leaders, or skipped if they have no majority: see `missingShards` in the result.
+   * A file with missing shards never overwrites an existing file; the call rejects with `NOT_EMPTY`. Default: false.
    */
   stale?: boolean | undefined;
 }
@@ -32,22 +37,31 @@ export interface SaveServices {
 export class Saves {
   protected readonly data: () => LocalData;
   protected readonly jobs = new Jobs();
+  readonly #barrier: (() => Promise<unknown>) | undefined;
 
-  /** `data` throws if the store is faulted, or has no copy of the data. */
-  constructor(data: () => LocalData) {
+  /**
+   * `data` throws if the store is faulted, or has no copy of the data. `barrier` resolves once this process has applied
+   * all acknowledged writes. A store without a log needs none.
+   */
+  constructor(data: () => LocalData, barrier?: () => Promise<unknown>) {
     this.data = data;
+    this.#barrier = barrier;
   }
 
-  /** See `Store.save`. The memory of this process has all shards, so a stale save is like any other. */
-  save(path: string, { stale: _, ...options }: StoreSaveOptions): Promise<StoreSaveResult> {
+  /** See `Store.save`. */
+  save(path: string, { stale, ...options }: StoreSaveOptions): Promise<StoreSaveResult> {
     const { keyspaces } = this.data();
     checkVersion(options.version);
-    return this.jobs.run(options, (watched) => saveFile(keyspaces, path, watched));
-  }
-
-  /** Called before `SAVE`. After `read`, this peer has all acknowledged writes. Without a majority, it saves the data that it has. */
-  async catchUp(read: () => Promise<unknown>): Promise<void> {
-    await read().catch(rethrowBug);
+    const absolutePath = resolve(path);
+    return this.jobs.run(options, async (watched) => {
+      const { onProgress: _, signal, ...format } = watched;
+      if (!stale && this.#barrier !== undefined) await untilAborted(catchUp(this.#barrier), signal);
+      const take = () => {
+        const snapshot = takeCompleteSnapshot(keyspaces, format);
+        return snapshot && { snapshot, path: absolutePath };
+      };
+      return saveSnapshot(keyspaces, take, watched);
+    });
   }
 
   /** More servers can load the default version, but only version 12 can store every value. */
@@ -79,4 +93,35 @@ export class Saves {
   close(reason: unknown): Promise<void> {
     return this.jobs.close(reason);
   }
+}
+
+async function catchUp(barrier: () => Promise<unknown>): Promise<void> {
+  try {
+    await barrier();
+  } catch (error) {
+    const code = codeOf(error);
+    if (code !== 'NO_QUORUM' && code !== 'TIMEOUT') throw error;
+    const remedy = 'To save the data that this process has, which may be missing the latest writes, use';
+    const ways = 'store.save(path, { stale: true }) or `holdfast rdb save --stale`';
+    throw new HoldfastError(code, `${messageOf(error)}. ${remedy} ${ways}`, { cause: error });
+  }
+}
+
+/**
+ * Like `takeSnapshot`, but throws `NOT_ALLOWED` if the keyspaces have only a part of a Redis server's keys. That is checked
+ * before and after, because another thread applies the entries that start and finish a full sync.
+ */
+export function takeCompleteSnapshot(
+  keyspaces: readonly number[],
+  options: NativeSnapshotOptions,
+): NativeSnapshot | undefined {
+  checkCopyIsComplete(keyspaces);
+  const snapshot = inspect(() => takeSnapshot(keyspaces, options));
+  try {
+    checkCopyIsComplete(keyspaces);
+  } catch (error) {
+    snapshot?.drop();
+    throw error;
+  }
+  return snapshot;
 }

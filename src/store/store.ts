@@ -14,6 +14,7 @@ import { METER } from '../commands/api/meter.ts';
 import { printAsSummary } from '../commands/api/summary.ts';
 import type { OneOrMore } from '../commands/arguments.ts';
 import { throwWithCaller } from '../commands/call-error.ts';
+import { requestOf } from '../commands/client-api.ts';
 import type { ChangeFeed, Feed, Message } from '../commands/feeds/feed.ts';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from '../commands/feeds/feeds.ts';
 import { COMPUTATIONS } from '../commands/json/computations.ts';
@@ -110,7 +111,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
     if (engine === undefined) throw new TypeError('Store has no public constructor; use await open(options)');
     super(name, engine);
     this.name = name;
-    this.bytes = new AsyncCommands(engine.executor(true), true, this[METER]);
+    const executor = engine.executor(true);
+    this.bytes = new AsyncCommands(executor, true, this[METER]);
     this.#parts = new EngineParts(engine, name);
     this.local = this.#parts.local;
     this.leased = this.#parts.leased;
@@ -131,7 +133,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
       this.#faults.check();
       return this.#parts.data();
     };
-    this.#saves = engine.newSaves?.(savedData) ?? new Saves(savedData);
+    const barrier = engine.cluster && (() => executor.execute(requestOf(['DBSIZE'])));
+    this.#saves = engine.newSaves?.(savedData) ?? new Saves(savedData, barrier);
     this.#faults = new FaultWatch(engine, events, (fault) => {
       // The application's listener may close the store, and the goodbye to light clients depends on this flag.
       this.#resp.endpoint?.counters.set('isFaulted', 1);
@@ -322,16 +325,17 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Saves this process's data as an RDB file that Redis can load. The file is a point-in-time snapshot of all shards,
-   * taken during the call while writes continue. It reflects what this peer has applied, so it may be stale by up to
-   * `local.staleness()`. The file appears at `path` when it is complete and synced.
+   * Saves the data as an RDB file that Redis can load. The file is a point-in-time snapshot of all shards, taken during
+   * the call while writes continue, and has every write that was acknowledged before the call. It appears at `path`
+   * when it is complete and synced.
    *
    * With `copies`, the leaders send their shards as of a single instant during the call. Writes pause for about a round
-   * trip, and reads that need a read barrier can wait just as long. Unless `stale` is set, it rejects with `NO_QUORUM`
-   * if a shard has no majority, and with `TIMEOUT` if failures or other snapshots interrupt five attempts.
+   * trip, and reads that need a read barrier can wait just as long. The call rejects with `TIMEOUT` if failures or other
+   * snapshots interrupt five attempts.
    *
    * @throws TypeError or RangeError synchronously if the path is invalid, or for an unknown option or version.
-   * @throws HoldfastError `IO`; `DISK_FULL` if the file would take the last 64 MiB (at most an eighth) of a file system
+   * @throws HoldfastError `NO_QUORUM` or `TIMEOUT` without `stale`; `NOT_ALLOWED` while the copy of a followed Redis
+   * server is incomplete; `IO`; `DISK_FULL` if the file would take the last 64 MiB (at most an eighth) of a file system
    * with a store's log; `CLOSED`, including when the store closes mid-call; `NOT_SUPPORTED` for a key that the
    * RDB version cannot store; the fault error if the store has faulted. An aborted `signal` rejects with its reason.
    * @example
@@ -489,7 +493,6 @@ export class Store extends ServerCommands implements AsyncDisposable {
   services(): StoreServices {
     return {
       save: async (path) => {
-        await this.#saves.catchUp(() => this.dbsize());
         await this.#saves.saveInAnyVersion(path);
       },
       ...this.#saves.services(),

@@ -9,16 +9,15 @@ import {
   Saves,
   type StoreSaveOptions,
   type StoreSaveResult,
+  takeCompleteSnapshot,
 } from '../../../engine/saves.ts';
-import { checkCopyIsComplete } from '../../../engine/upstream-status.ts';
 import { native } from '../../../native/addon.ts';
-import { inspect } from '../../../native/inspection.ts';
 import { NewFile } from '../../../platform/new-file.ts';
 import { consistencyOf, MISSING_SHARDS, PER_SHARD_FIELD } from '../../../rdb/consistency.ts';
 import { digest, type SaveOptions } from '../../../rdb/index.ts';
 import { joinFiles } from '../../../rdb/join.ts';
 import { checkMayReplace } from '../../../rdb/partial-files.ts';
-import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../../../rdb/save.ts';
+import { checkVersion, DEFAULT_RDB_VERSION, saveSnapshot } from '../../../rdb/save.ts';
 import type { Borrower } from './borrow.ts';
 
 /** Lets the RESP server's thread request the RDB file for `PSYNC`. */
@@ -39,9 +38,6 @@ export class PartialModeSaves extends Saves {
     super(data);
     this.#borrower = borrower;
   }
-
-  /** Does nothing, because the save itself waits for each shard. */
-  override async catchUp(): Promise<void> {}
 
   override save(path: string, options: StoreSaveOptions): Promise<StoreSaveResult> {
     const { keyspaces } = this.data();
@@ -164,16 +160,7 @@ async function saveShard(
   const { shard, keyspace, path } = part;
   const { onProgress, signal, version = DEFAULT_RDB_VERSION, compress = true } = options;
   const take = () => {
-    // Checked before and after taking the snapshot: a full sync from an upstream Redis server can start or finish at
-    // any time, because another thread applies the entries.
-    checkCopyIsComplete([keyspace]);
-    const snapshot = inspect(() => takeSnapshot([keyspace], { version, compress }));
-    try {
-      checkCopyIsComplete([keyspace]);
-    } catch (error) {
-      snapshot?.drop();
-      throw error;
-    }
+    const snapshot = takeCompleteSnapshot([keyspace], { version, compress });
     return snapshot && { snapshot, path, inPlace: true };
   };
   const write = () =>
