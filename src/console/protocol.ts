@@ -324,7 +324,15 @@ export interface ClusterView extends ClusterStatus<PeerView> {
   /** The name of the store of the console. Empty before `open()` has created it. */
   readonly name: string;
   readonly kind: 'memory' | 'member' | 'replica' | 'light-client' | 'redis' | 'unknown';
-  readonly state: 'opening' | 'ready' | 'no quorum' | 'stalled' | 'draining' | 'closing' | 'faulted';
+  readonly state:
+    | 'opening'
+    | 'ready'
+    | 'no quorum'
+    | 'loading'
+    | 'stalled'
+    | 'draining'
+    | 'closing'
+    | 'faulted';
   readonly uptimeMs: number;
   /** The process that serves the console. */
   readonly pid: number;

@@ -39,7 +39,7 @@ export interface UpstreamStatus {
   readonly offset: number;
   /** Unix time of the last batch in milliseconds, or 0. An idle server sends a `PING` every 10 seconds. */
   readonly appliedAtMs: number;
-  /** While streaming: bytes that are not committed yet. The server's offset is polled once a second. */
+  /** While streaming: bytes that are not committed yet. The server's offset is polled once a second. Absent if unknown. */
   readonly lagBytes?: number;
   /** During a full sync: how many bytes of the RDB file have been received or loaded, and its size if known. */
   readonly progress?: { readonly bytes: number; readonly totalBytes: number | undefined };
@@ -49,10 +49,12 @@ export interface UpstreamStatus {
   readonly error?: { readonly code: string; readonly message: string };
 }
 
+/** Precedes the position of a shard in which a command has failed (`native/src/command/upstream.rs`). */
+export const FAILED = '!';
+
 /** Decodes a position. Returns `undefined` if the shard follows no server. */
 export function decodePosition(text: string): ShardPosition | undefined {
-  // `native/src/command/upstream.rs` adds this prefix when a command fails.
-  if (text.startsWith('!')) return { ...JSON.parse(text.slice(1)), isComplete: false };
+  if (text.startsWith(FAILED)) return { ...JSON.parse(text.slice(1)), isComplete: false };
   return text === '' ? undefined : JSON.parse(text);
 }
 
@@ -71,6 +73,11 @@ export function storedStatus(keyspaces: readonly number[]): UpstreamStatus | und
   if (earliest === undefined) return undefined;
   const { host, port, peer, isComplete, offset, appliedAtMs } = earliest;
   return { state: 'detached', host, port, peer, isReadOnly: true, isComplete, offset, appliedAtMs };
+}
+
+/** Whether a full sync has yet to load all keys, so that reads fail with `LOADING` (`native/src/keyspace/upstream.rs`). */
+export function isLoading(keyspaces: readonly number[]): boolean {
+  return keyspaces.some((id) => native.upstreamPosition(id).includes('"isComplete":false'));
 }
 
 /** Throws `NOT_ALLOWED` if the keyspaces follow a server and lack a part of its keys. Their RDB file would look complete. */

@@ -12,12 +12,14 @@ import { stepText, type Work, withAmount } from './progress.ts';
  * - `'ready'`: the store serves calls. A member has the data and its vote, so a rollout may stop the next peer.
  * - `'no quorum'`: a shard has had no leader for longer than an election takes, or a light client has no connection.
  *   With `copies`, shards other than 0 count only if this process is partitioned: see {@link Health.unavailableShards}.
+ * - `'loading'`: a full sync from a Redis server has not finished, so reads fail with `LOADING`.
  * - `'stalled'`: this process's disk is full or hung, and the other members have moved on without it.
  * - `'draining'`: {@link Health.drain} was called, but `close()` was not.
  * - `'closing'`: `close()` was called or has finished, or `open()` was aborted by its signal.
  * - `'faulted'`: the store has failed, or `open()` has rejected.
  */
-export type HealthState = 'opening' | 'ready' | 'no quorum' | 'stalled' | 'draining' | 'closing' | 'faulted';
+export type HealthState =
+  'opening' | 'ready' | 'no quorum' | 'loading' | 'stalled' | 'draining' | 'closing' | 'faulted';
 
 /** Options for {@link Health}. */
 export interface HealthOptions {
@@ -59,6 +61,7 @@ export interface HealthSource {
   isRestartUnsafe(): boolean;
   isClosed(): boolean;
   hasQuorum(): boolean;
+  isLoading(): boolean;
   isStalled(): boolean;
   work(): Work | undefined;
   unavailableShards(): readonly number[];
@@ -111,6 +114,7 @@ export class Health {
     if (this.#isDraining) return 'draining';
     if (source === undefined || !this.#hasStarted()) return 'opening';
     if (!source.hasQuorum()) return 'no quorum';
+    if (source.isLoading()) return 'loading';
     return source.isStalled() ? 'stalled' : 'ready';
   }
 

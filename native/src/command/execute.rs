@@ -266,6 +266,9 @@ fn run(
         None => keyspace.db(scope),
     };
     super::upstream::check_write(&db, spec, argv)?;
+    if version == LOCAL {
+        super::upstream::check_read(keyspace, spec)?;
+    }
     if database != 0 {
         db.select(database);
         db.hide_due_fields(&keys);

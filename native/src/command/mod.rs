@@ -46,6 +46,7 @@ pub use script::{kill_script, observe, wrap_for_client};
 pub use transaction::{
     TRANSACTION_OUT_OF_MEMORY, execute_transaction, execute_transaction_by, execute_transaction_now,
 };
+pub use upstream::check_read;
 
 use crate::keyspace::Db;
 use crate::reply::Reply;

@@ -91,6 +91,9 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
     };
     for (spec, argv) in specs.iter().zip(requests) {
         super::upstream::check_write(&db, spec, argv)?;
+        if version == LOCAL {
+            super::upstream::check_read(keyspace, spec)?;
+        }
     }
     let mut totals = Totals::default();
     let replies = specs

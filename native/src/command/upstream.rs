@@ -6,7 +6,7 @@
 use super::args::{self, is_option};
 use super::row::*;
 use super::{Args, CommandResult, Grows, Locks, families::hyperloglog, resolve, split_database, subcommand};
-use crate::keyspace::{Caller, DATABASES, Db, Scope};
+use crate::keyspace::{Caller, DATABASES, Db, Keyspace, Scope};
 use crate::reply::Reply;
 use crate::resp::{self, Progress};
 use crate::status::Status;
@@ -38,6 +38,27 @@ pub fn check_write(db: &Db<'_>, spec: &Spec, argv: Args<'_>) -> Result<(), Statu
         return Err(READ_ONLY);
     }
     Ok(())
+}
+
+/// Must not be called for a write of the log, whose result is the same in every release.
+///
+/// # Errors
+/// `LOADING` if the command can read keys, and the keyspace has only a part of the server's.
+#[inline]
+pub fn check_read(keyspace: &Keyspace, spec: &Spec) -> Result<(), Status> {
+    keyspace
+        .upstream()
+        .check_loaded()
+        .or_else(|refusal| if reads_keys(spec) { Err(refusal) } else { Ok(()) })
+}
+
+/// Returns false for `DBSIZE`, which shows the progress as `INFO` does, and serves as a read barrier of all shards.
+#[cold]
+fn reads_keys(spec: &Spec) -> bool {
+    match spec.name {
+        "dbsize" | "holdfast.sizes" | "holdfast.follow" => false,
+        _ => spec.locks == Locks::OnDemand || !(spec.write || matches!(spec.keys, Keys::None)),
+    }
 }
 
 /// Returns false for scripts, because each of their commands is checked.

@@ -1,8 +1,16 @@
 //! The state of a keyspace that follows a Redis server. With a log it is replicated, and exact snapshots contain it.
 
 use super::{Db, Keyspace};
+use crate::status::Status;
 use crate::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Occurs in the position until a full sync has loaded all keys (`ShardPosition` in `src/engine/upstream-status.ts`).
+const INCOMPLETE: &[u8] = br#""isComplete":false"#;
+
+const LOADING: Status = Status::Text(
+    "LOADING The store has not finished copying the Redis server that it follows. If the copy has stopped, follow the server again, or cut over with force.",
+);
 
 /// Whether a keyspace follows a Redis server, and its position in the command stream of that server.
 ///
@@ -12,6 +20,8 @@ pub struct Upstream {
     position: Mutex<Vec<u8>>,
     /// Whether `position` is not empty.
     is_followed: AtomicBool,
+    /// Whether `position` contains [`INCOMPLETE`].
+    is_loading: AtomicBool,
 }
 
 impl Upstream {
@@ -19,6 +29,16 @@ impl Upstream {
     #[inline]
     pub fn is_followed(&self) -> bool {
         self.is_followed.load(Ordering::Relaxed)
+    }
+
+    /// # Errors
+    /// `LOADING` during a full sync, when a missing key may exist on the server.
+    #[inline]
+    pub fn check_loaded(&self) -> Result<(), Status> {
+        match self.is_loading.load(Ordering::Relaxed) {
+            true => Err(LOADING),
+            false => Ok(()),
+        }
     }
 
     /// The position in the replication stream, which `src/store/upstream` encodes. Empty if no server is followed.
@@ -30,6 +50,8 @@ impl Upstream {
     pub fn set_position(&self, position: &[u8]) {
         *self.position.lock() = position.to_vec();
         self.is_followed.store(!position.is_empty(), Ordering::Relaxed);
+        let is_loading = memchr::memmem::find(position, INCOMPLETE).is_some();
+        self.is_loading.store(is_loading, Ordering::Relaxed);
     }
 
     /// Returns the time that decides which keys have expired. It is 0 while a server is followed, because a

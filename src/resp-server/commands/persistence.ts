@@ -4,6 +4,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { logBug, rethrowBug } from '../../base/bugs.ts';
 import { printable } from '../../base/printable.ts';
+import { isLoading } from '../../engine/upstream-status.ts';
 import { native } from '../../native/addon.ts';
 import { shellWord } from '../../platform/shell-word.ts';
 import { isOwnRdbFile } from '../../rdb/own-file.ts';
@@ -131,7 +132,7 @@ export function persistenceFields(server: ServerContext, { shards }: StoreStatus
     seconds(Math.max(-1, ...snapshots.map((one) => one[time])));
   const failures = sum(snapshots.map((one) => one.failures));
   return Object.entries({
-    loading: Number(shards.some(({ isReady }) => !isReady)),
+    loading: Number(shards.some(({ isReady }) => !isReady) || isLoading(server.keyspaces.slice(0, 1))),
     current_cow_size: totals('snapshotBytes'),
     rdb_changes_since_last_save: totals('changes') - counters.get('savedChanges'),
     rdb_bgsave_in_progress: Number(isSaving),

@@ -1,5 +1,6 @@
 /** What `Health` reads from each kind of store. */
 import type { Engine } from '../../engine/engine.ts';
+import { isLoading } from '../../engine/upstream-status.ts';
 import type { Users } from '../../resp-server/users/users.ts';
 import type { HealthSource } from '../../status/health.ts';
 import type { StoreEmitter } from './emitter.ts';
@@ -40,6 +41,8 @@ export function healthSourceOf(
     hasQuorum: () =>
       engine.kind === 'light-client' ? engine.remote?.connections !== 0 : (engine.cluster?.hasQuorum ?? true),
     work: () => engine.cluster?.work,
+    // With `copies`, shard 0 is on every process, and is the first to be emptied and the last to be complete.
+    isLoading: () => isLoading(engine.data?.keyspaces.slice(0, engine.cluster?.copies ? 1 : undefined) ?? []),
     isStalled: () => engine.cluster?.isStalled ?? false,
     unavailableShards: () => engine.cluster?.unavailableShards ?? [],
     metricsText: async () => formatPrometheus(await store.metrics()),

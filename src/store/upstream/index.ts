@@ -3,7 +3,7 @@ import type { EventEmitter } from 'node:events';
 import { tmpdir } from 'node:os';
 import { isBug } from '../../base/bugs.ts';
 import { HoldfastError, internalError } from '../../base/errors.ts';
-import { messageOf } from '../../base/kinds.ts';
+import { codeOf, messageOf } from '../../base/kinds.ts';
 import { limits } from '../../base/limits.ts';
 import { trueOrFalse, whole } from '../../base/option-checks.ts';
 import { queueMicrotask, timeoutSignal } from '../../base/timers.ts';
@@ -97,13 +97,15 @@ export class Upstream {
   /**
    * Follows the server at `redis[s]://[user:password@]host[:port]` as its replica. Resolves after the initial sync, and
    * keeps applying the server's writes. Until {@link cutOver}, all peers refuse other writes with `READONLY`.
+   * During a full sync, they refuse reads with `LOADING`.
    *
    * After the server first accepts the connection, this process reconnects automatically. The `follow` event reports
    * each new state, and `followFailed` an error that stops it. Calling this again, even on another peer or after a
    * restart, resumes from the committed offset.
    *
    * @throws TypeError synchronously for an invalid address or option.
-   * @throws HoldfastError `NOT_EMPTY` if the store has other data; `IO`; `CORRUPT`; `OOM`; server errors such as
+   * @throws HoldfastError `NOT_EMPTY` if the store has other data; `NOT_ALLOWED` for a part of a Redis Cluster;
+   * `IO`; `CORRUPT`; `OOM`; server errors such as
    * `WRONGPASS`; `ABORTED` if superseded by another call; `NOT_PEER`; `CLOSED`. An aborted `signal` rejects with its
    * reason.
    * @example
@@ -151,8 +153,8 @@ export class Upstream {
    * server.
    *
    * @throws TypeError or RangeError synchronously for an invalid option.
-   * @throws HoldfastError `TIMEOUT` or `IO`, in which case following continues; `DETACHED` if this process is not
-   * following the server; `NOT_PEER`; any write error.
+   * @throws HoldfastError `TIMEOUT`, `IO`, or `NOT_ALLOWED` if the server is a replica, in which cases following
+   * continues; `DETACHED` if this process is not following the server; `NOT_PEER`; any write error.
    * @example
    * await store.upstream.cutOver(); // after the application has stopped writing to Redis
    * await store.set('moved', 'yes');
@@ -261,7 +263,7 @@ export class Upstream {
   }
 }
 
-async function caughtUp({ started, ending }: Following, timeoutMs: number): Promise<void> {
+async function caughtUp({ address, started, ending }: Following, timeoutMs: number): Promise<void> {
   const timeout = timeoutSignal(timeoutMs);
   const link = await started;
   try {
@@ -269,6 +271,11 @@ async function caughtUp({ started, ending }: Following, timeoutMs: number): Prom
   } catch (cause) {
     ending.signal.throwIfAborted();
     if (isBug(cause)) throw internalError(cause);
+    if (codeOf(cause) === 'NOT_ALLOWED')
+      throw new HoldfastError(
+        'NOT_ALLOWED',
+        `cannot cut over from ${redisLabel(address)}: ${messageOf(cause)}`,
+      );
     if (!timeout.aborted) {
       const text = `cannot read the replication offset of ${messageOf(cause)}; if the server is lost, cut over with force`;
       throw new HoldfastError(cause instanceof HoldfastError ? cause.code : 'IO', text, { cause });

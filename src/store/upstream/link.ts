@@ -12,6 +12,7 @@ import { RedisConnection } from '../../resp/client/redis-connection.ts';
 import { introduce, receiveFile } from '../../resp/client/replica.ts';
 import { isTemporaryForReplica } from '../../resp/client/temporary-errors.ts';
 import { type CopyOptions, loadCopy } from './full-copy.ts';
+import { checkHasAllKeys, checkIsPrimary, infoOf, type ServerInfo } from './server-info.ts';
 import { BATCH_BYTES, type RoutedRequest, type ShardWriter } from './shards.ts';
 import { StreamDecoder } from './stream.ts';
 
@@ -54,7 +55,8 @@ export class UpstreamLink {
   #acceptedId: string | undefined;
   /** The decoder of the last connection that has reached the stream. */
   #decoder: StreamDecoder | undefined;
-  #serverOffset: number | undefined;
+  /** The server's last reply to `INFO`, unless a later request has failed. */
+  #server: ServerInfo | undefined;
   #moduleData = 0;
 
   constructor(writer: ShardWriter, options: LinkOptions) {
@@ -63,10 +65,10 @@ export class UpstreamLink {
   }
 
   get status(): LinkStatus {
-    if (this.#status.state !== 'streaming' || this.#serverOffset === undefined) return this.#status;
+    if (this.#status.state !== 'streaming' || this.#server?.isCutOff !== false) return this.#status;
     return {
       ...this.#status,
-      lagBytes: Math.max(0, this.#serverOffset - (this.#writer.committed?.offset ?? 0)),
+      lagBytes: Math.max(0, this.#server.offset - (this.#writer.committed?.offset ?? 0)),
     };
   }
 
@@ -98,10 +100,12 @@ export class UpstreamLink {
   async catchUp(signal: AbortSignal): Promise<void> {
     const source = await this.#connect(signal);
     try {
+      await checkHasAllKeys(source, await infoOf(source));
       let from = -1;
       let to = -1;
       for (; ; await sleep(CATCH_UP_POLL_MS, { signal })) {
-        const server = await positionOf(source);
+        const server = await infoOf(source);
+        checkIsPrimary(server);
         const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
         if (own?.replicationId !== server.replicationId || own.offset < to) continue;
         if (own.offset === server.offset || (this.#decoder?.writeOffset ?? Infinity) <= from) return;
@@ -122,7 +126,8 @@ export class UpstreamLink {
     try {
       source = await this.#connect(signal);
       // A missing permission for `INFO` must not appear only at the cutover.
-      this.#serverOffset = (await positionOf(source)).offset;
+      this.#server = await infoOf(source);
+      await checkHasAllKeys(source, this.#server);
       void this.#measureLag(signal);
       heartbeat = setInterval(this.#heartbeat.bind(this, source), HEARTBEAT_MS);
       return await this.#stream(source, await this.#synchronize(source));
@@ -149,13 +154,13 @@ export class UpstreamLink {
       try {
         await sleep(HEARTBEAT_MS, { signal });
         source ??= await this.#connect(signal);
-        this.#serverOffset = (await positionOf(source)).offset;
+        this.#server = await infoOf(source);
       } catch (error) {
         // The application can abort with any reason.
         if (!signal.aborted) logBug(error);
         source?.close();
         source = undefined;
-        this.#serverOffset = undefined;
+        this.#server = undefined;
       }
     }
   }
@@ -167,8 +172,15 @@ export class UpstreamLink {
     if (this.#status.state === 'streaming') this.#acknowledge(source);
   }
 
+  /**
+   * Acknowledges one byte less than the store has committed. `FAILOVER` promotes the first replica that has acknowledged
+   * the server's exact offset, whatever its port, and the server would then refuse writes while it dials this store in vain
+   * (`updateFailoverStatus` in Redis's `replication.c`). `WAIT` still counts the store, because it appends a `REPLCONF GETACK`
+   * to the stream. Only `SHUTDOWN` needs the exact offset, or it would wait for `shutdown-timeout`.
+   */
   #acknowledge(source: RedisConnection): void {
-    source.send(['REPLCONF', 'ACK', String(this.#writer.committed?.offset ?? 0)]);
+    const offset = (this.#writer.committed?.offset ?? 0) - (this.#server?.isShuttingDown ? 0 : 1);
+    source.send(['REPLCONF', 'ACK', String(Math.max(0, offset))]);
   }
 
   /** Continues at the committed position, or copies all data. Returns the start of the stream. */
@@ -268,20 +280,4 @@ function isTemporary(error: unknown, source: RedisConnection | undefined): error
   const shortage = shortageOf(error);
   if (shortage !== undefined) return shortage !== 'space';
   return error.code === 'IO' ? (source?.hasFailed ?? true) : isTemporaryForReplica(error.code);
-}
-
-/** Returns the end of the server's stream. */
-async function positionOf(source: RedisConnection): Promise<Omit<StreamPosition, 'database'>> {
-  const text = String(await source.call('INFO', 'replication'));
-  // A store that follows itself would apply each write again and again.
-  if (/^repl_backlog_offset:/m.test(text))
-    throw new HoldfastError(
-      'NOT_ALLOWED',
-      'it is a holdfast store; add a member to its cluster, or restore an RDB file',
-    );
-  const replicationId = /^master_replid:(\w+)/m.exec(text)?.[1];
-  const offset = /^master_repl_offset:(\d+)/m.exec(text)?.[1];
-  if (replicationId === undefined || offset === undefined)
-    throw protocolError('INFO contains no replication offset', source.label);
-  return { replicationId, offset: Number(offset) };
 }

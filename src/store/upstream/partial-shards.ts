@@ -1,7 +1,7 @@
 /** Following with partial replication. Every process hosts shard 0 and reports its position as the store's, so it advances last. */
 
 import { logBug } from '../../base/bugs.ts';
-import { decodePosition } from '../../engine/upstream-status.ts';
+import { decodePosition, FAILED } from '../../engine/upstream-status.ts';
 import { type ALL_AT_ONCE, release, type ShardWork, ShardWriter } from './shards.ts';
 
 class PartialModeWriter extends ShardWriter {
@@ -33,7 +33,7 @@ class PartialModeWriter extends ShardWriter {
     const positions = texts.map((text) => decodePosition(String(text)));
     const [first] = positions;
     if (first?.isComplete && positions.some((each) => each?.isComplete === false))
-      await this.move(0, this.encode(first, false));
+      await this.move(0, FAILED + this.encode(first, true));
   }
 }
 

@@ -109,10 +109,14 @@ describe.for(repetitions(['redis-server'], SERVERS))('following %s', { timeout: 
     await primary.client.pipeline().select(5).set('before', 1).wait(1, 0).exec();
     await using store = await open();
     await store.upstream.follow(replica.url);
+    const offset = store.upstream.status()?.offset;
     // The replica passes on the stream of its primary, which has sent `SELECT 5` before the copy and does not repeat it.
     await primary.client.pipeline().set('after', 1).wait(1, 0).exec();
+    await until(() => store.upstream.status()?.offset !== offset);
+    await fails(store.upstream.cutOver(), 'NOT_ALLOWED');
+    await store.upstream.follow(primary.url);
     await store.upstream.cutOver();
-    expect(await replica.differences(store)).toEqual([]);
+    expect([await replica.differences(store), await primary.stat('sync_full')]).toEqual([[], 1]);
   });
 
   test('keeps its data without replace, after an unusable copy, and when the server has another history', async () => {

@@ -64,6 +64,8 @@ describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, 
     await using primary = await startSlow(program);
     await using store = await open(RESP);
     using client = clientOf(store.respAddress?.port);
+    // ioredis would not become ready while the store is loading.
+    await client.ping();
     const following = store.upstream.follow(primary.url);
     await isReceiving(store);
     await fails(store.set('own', 1), 'READONLY');
@@ -71,6 +73,28 @@ describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, 
     await breakCopy(primary);
     await following;
     expect(await primary.differences(store)).toEqual([]);
+  });
+
+  test.for([false, true])('says that it is loading, and answers no read (log: %s)', async (hasLog) => {
+    await using primary = await startSlow(program);
+    using dir = temporaryDirectory();
+    await using store = await open({ ...RESP, ...(hasLog && { dir: dir.path, shards: 2 }) });
+    const following = store.upstream.follow(primary.url);
+    await isReceiving(store);
+    const script = "return redis.call('EXISTS', KEYS[1])";
+    const reads = [store.get('k1'), store.mget(['k1']), store.keys('*'), store.multi().exists('k1').exec()];
+    await Promise.all([...reads, store.call('EVAL', script, 1, 'k1')].map((read) => fails(read, 'LOADING')));
+    expect(() => store.local.get('k1')).toThrow(/^LOADING/);
+    const replies = await repliesOf(
+      store.respAddress?.port,
+      `GET k1; EVAL "${script}" 1 k1; INFO persistence`,
+    );
+    expect(replies.slice(0, 2)).toEqual(Array(2).fill(expect.stringMatching(/^-LOADING/)));
+    expect([store.health.state, replies.includes('loading:1')]).toEqual(['loading', true]);
+    await fails(store.save(join(dir.path, 'part.rdb')), 'NOT_ALLOWED');
+    await breakCopy(primary);
+    await following;
+    expect([store.health.state, await store.call('EVAL', script, 1, 'k1')]).toEqual(['ready', 1]);
   });
 
   test('does not replace its data by that of a server that has restarted during the copy', async () => {

@@ -50,6 +50,7 @@ pub(in crate::binding) fn read<const N: usize, R>(
         return Ok(None);
     }
     check_not_faulted(&shard.keyspace)?;
+    shard.keyspace.upstream().check_loaded()?;
     db.announce_misses(&[key]);
     db.expect_reads(1);
     Ok(Some(op(&mut db)?))

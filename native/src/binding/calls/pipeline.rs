@@ -14,7 +14,8 @@ use crate::clock::boottime_ns;
 use crate::command::route::{Route, route};
 use crate::command::row::{Category, Flag};
 use crate::command::{
-    Args, Keys, Locks, Spec, execute_resolved, observe, resolve, split_database, table, wrap_for_client,
+    Args, Keys, Locks, Spec, check_read, execute_resolved, observe, resolve, split_database, table,
+    wrap_for_client,
 };
 use crate::keyspace::registry::Registered;
 use crate::keyspace::{DATABASE_PREFIX, DATABASES, Database, NO_MEMORY};
@@ -22,13 +23,14 @@ use crate::nonblocking;
 use crate::reply::Reply;
 use crate::resp::{Argv, Progress, Protocol, encode_reply, encode_request, parse_request};
 use crate::state_machine::announce_intents;
+use crate::status::Status;
 use crate::version::LOCAL;
 use napi_sys::{self as sys, TypedarrayType, napi_env, napi_value};
 use std::cell::Cell;
 use std::fmt::NumBuffer;
 use std::ptr;
 use std::rc::Rc;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 /// Size of the requests of a pipeline. It also ends after replies of this size.
 const BYTES_MAX: usize = 64 * 1024;
@@ -346,13 +348,23 @@ fn expected_bytes(call: &Call<'_, 1>) -> Outcome {
     js::number(call.env, size as f64)
 }
 
-/// Returns the facts of this process for the script of the request in the first argument.
+/// Refuses a script during a full sync. The log cannot, because it runs a script in the same way in every release.
+fn check_script(shards: &[Arc<Registered>], spec: &Spec) -> Result<(), Status> {
+    // With `copies`, a shard that is not ready may have kept the position of data that this process no longer holds.
+    let mut held = shards.iter().filter(|shard| shard.machine.is_ready());
+    held.try_for_each(|shard| check_read(&shard.keyspace, spec))
+}
+
+/// Returns the facts of this process for the script of the request in the first argument, or throws `LOADING`.
 fn observe_for_script(call: &Call<'_, 1>) -> Outcome {
     let mut requests = Requests::default();
     requests.read(call.env, call.args[0], "argv")?;
     let args = requests.all_args();
     let (database, argv) = split_database(&args);
     let shards = call.handle.shards()?;
+    if let Ok(spec) = resolve(argv, LOCAL) {
+        check_script(&shards, spec)?;
+    }
     // An invalid request needs no facts. It receives its error from the log, like any other.
     let observed = match resolve(argv, LOCAL).and_then(|spec| route(spec, argv, shards.len())) {
         Ok(Route::One(shard)) => observe(&shards[shard].keyspace, &shards[0].keyspace, database, argv),
@@ -383,6 +395,11 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
         let shard = &call.handle.shards()?[request.shard];
         let is_large = value_bytes(shard, reader.database, request.spec, &request.argv) > VALUE_BYTES_MAX;
         if !fits || is_large || matches!(request.spec.keys, Keys::None) {
+            break;
+        }
+        if request.spec.locks == Locks::OnDemand
+            && check_script(&call.handle.shards()?, request.spec).is_err()
+        {
             break;
         }
         reader.consume(&request);

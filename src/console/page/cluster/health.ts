@@ -4,6 +4,7 @@ import type { Tone } from '../parts/controls.tsx';
 const STATES: Readonly<Record<Exclude<ClusterView['state'], 'ready'>, { tone: Tone; label: string }>> = {
   opening: { tone: 'warn', label: 'Starting' },
   'no quorum': { tone: 'bad', label: 'No quorum' },
+  loading: { tone: 'warn', label: 'Loading' },
   stalled: { tone: 'bad', label: 'Stalled' },
   draining: { tone: 'warn', label: 'Draining' },
   closing: { tone: 'warn', label: 'Closing' },
