@@ -1,6 +1,7 @@
 //! Executes a request: finds the command, checks the number of arguments, locks the keys and calls the
 //! function.
 
+use super::claim;
 use super::{Args, CommandResult, FoundKeys, Grows, Keys, Locks, Spec, args, split_database, table};
 use crate::keyspace::{Database, Keyspace, STRING_BYTES_MAX, Scope};
 use crate::status::Status;
@@ -287,5 +288,8 @@ fn run(
     // Only now, because a read that gives up runs again, and would announce its misses twice.
     db.expect_reads(0);
     db.announce_misses(keys);
-    result
+    match result {
+        Ok(reply) if version == LOCAL => Ok(claim::hide_derived(&db, spec.name, argv, reply)),
+        other => other,
+    }
 }

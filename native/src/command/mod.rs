@@ -5,6 +5,7 @@
 //! takes random numbers only from [`Db::rng`], and no result depends on the order of a hash table.
 
 pub mod args;
+pub mod claim;
 mod cost;
 mod database;
 mod difference;

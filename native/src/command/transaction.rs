@@ -2,6 +2,7 @@
 //!
 //! Leading [`watch::UNWATCH`] requests are conditions without replies. If one fails, nothing else runs.
 
+use super::claim;
 use super::execute::{KeyList, resolve};
 use super::{Args, CommandResult, Cost, Locks, Spec, split_database, watch};
 use crate::keyspace::{
@@ -109,7 +110,11 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
             db.expect_reads(if spec.write { 0 } else { spec.keys_of(argv).len() });
             let result = totals.run(&mut db, spec, argv);
             db.renew_rng();
-            result
+            db.expect_reads(0);
+            match result {
+                Ok(reply) if version == LOCAL => Ok(claim::hide_derived(&db, spec.name, argv, reply)),
+                other => other,
+            }
         });
     reply_of(&specs, replies)
 }

@@ -1,5 +1,6 @@
 //! The data types. Strings are stored in their key entry ([`crate::keyspace`]); the other types are here.
 
+pub mod claim;
 mod estimate;
 mod frozen;
 pub mod hash;

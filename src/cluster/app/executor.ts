@@ -8,6 +8,7 @@ import { attempt, isBug } from '../../base/bugs.ts';
 import { copyError, HoldfastError } from '../../base/errors.ts';
 import { stopwatchMs } from '../../base/histogram.ts';
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.ts';
+import { CLAIM_BYTES } from '../../commands/claim-text.ts';
 import {
   type Attempt,
   addressedArgv,
@@ -43,6 +44,7 @@ import { loadOnOtherShards } from './script-loads.ts';
 const TEXT_BYTES_MAX = 4096;
 /** Replies up to this size are converted without a native call. Most writes return `OK` or a small integer. */
 const SHORT_REPLY_BYTES = 5;
+const ENCODED_CLAIM_BYTES = `$${CLAIM_BYTES}\r\n\r\n`.length + CLAIM_BYTES;
 
 /** The dependencies of an executor. */
 export interface ExecutorDeps {
@@ -433,7 +435,9 @@ export function encodeReplyAs(encoding: ReplyEncoding): Decode<Encoded> {
   return (replies, start, end) => {
     const kind = replies[start];
     // The log uses encoding 0. Simple strings, errors, integers and bulk strings are the same in every encoding.
-    const isEqual = encoding === 0 || kind === 0x2b || kind === 0x2d || kind === 0x3a || kind === 0x24;
+    // The exception is a claim of `getOrCompute`, which Redis clients receive as null.
+    const isPlainBulk = kind === 0x24 && end - start !== ENCODED_CLAIM_BYTES;
+    const isEqual = encoding === 0 || kind === 0x2b || kind === 0x2d || kind === 0x3a || isPlainBulk;
     if (!isEqual) return native.transcodeReply(replies.subarray(start, end), encoding);
     if (end - start > TEXT_BYTES_MAX) return Buffer.from(replies.subarray(start, end));
     return textOf(replies, start, end);

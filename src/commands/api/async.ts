@@ -20,12 +20,13 @@ import type { KeyScanOptions } from '../families/keys.ts';
 import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.ts';
 import type { ScoredMember } from '../families/sorted-sets.ts';
 import { type Commands, reads, writes } from '../families/table.ts';
+import { GET_WITH_CLAIM } from '../json/claim.ts';
 import { COMPUTATIONS, Computations } from '../json/computations.ts';
 import type { Parsed, StandardSchema } from '../json/schema.ts';
 import { JsonValues } from '../json/values.ts';
 import { checkNames } from '../options.ts';
 import type { Async, Bulk } from '../variants.ts';
-import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.ts';
+import { type AsyncFastPathApi, fastAsyncReads, getWithClaim, HANDLE } from './fast-path.ts';
 import { Lock, type LockOptions } from './lock.ts';
 import { METER, type Meter } from './meter.ts';
 import { type TransactionBody, type TransactionOptions, transact } from './optimistic.ts';
@@ -192,6 +193,11 @@ export class AsyncCommands<B extends Bulk> {
       yield* await timeSlice.resolve(itemsOf(page));
       cursor = page.cursor;
     } while (cursor !== FIRST_PAGE);
+  }
+
+  /** @internal */
+  [GET_WITH_CLAIM](key: Bytes): Promise<Bulk | null> {
+    return getWithClaim.call(this, key);
   }
 
   /** @internal */

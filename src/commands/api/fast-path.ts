@@ -15,6 +15,7 @@ import type { ReadHandle } from '../../native/read-handle.ts';
 import { timeSlice } from '../../native/time-slice.ts';
 import * as check from '../arguments.ts';
 import { failureOf } from '../call-error.ts';
+import { withoutClaim } from '../claim-text.ts';
 import { encodeRequest, RUN } from '../client-api.ts';
 import type { Definition } from '../definition.ts';
 import { hashReads, hashWrites } from '../families/hashes.ts';
@@ -31,6 +32,7 @@ import {
 } from '../families/sorted-sets.ts';
 import { stringReads, stringWrites } from '../families/strings.ts';
 import type { ReadCommands, WriteCommands } from '../families/table.ts';
+import { bulkOrNull } from '../shapes.ts';
 import type { Bulk, Fields, Sync } from '../variants.ts';
 import { isTraced, METER, type Meter } from './meter.ts';
 
@@ -108,7 +110,7 @@ function fieldsOf(handle: ReadHandle<Bulk>, key: Bytes): Fields<Bulk> | undefine
 export const fastReads = {
   get(key) {
     const value = this[HANDLE].get(key);
-    return value === undefined ? this[REFUSE](key) : value;
+    return value === undefined ? this[REFUSE](key) : withoutClaim(value);
   },
   strlen(key) {
     return this[HANDLE].strlen(key) ?? this[REFUSE](key);
@@ -304,9 +306,14 @@ function readAtOnce<A extends readonly unknown[], R>(
 const isOne = (count: number | undefined): boolean | undefined =>
   count === undefined ? undefined : count === 1;
 
+/** Like `get`, but also returns a claim of `getOrCompute`. */
+export const getWithClaim = readAtOnce('get', { ...stringReads.get, shape: bulkOrNull }, (handle, key) =>
+  handle.get(key),
+);
+
 /** Fast paths for reads with promises. */
 export const fastAsyncReads = {
-  get: readAtOnce('get', stringReads.get, (handle, key) => handle.get(key)),
+  get: readAtOnce('get', stringReads.get, (handle, key) => withoutClaim(handle.get(key))),
   strlen: readAtOnce('strlen', stringReads.strlen, (handle, key) => handle.strlen(key)),
   hget: readAtOnce('hget', hashReads.hget, (handle, key, field) => handle.hget(key, field)),
   hexists: readAtOnce('hexists', hashReads.hexists, (handle, key, field) =>

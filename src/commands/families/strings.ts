@@ -10,6 +10,7 @@ import {
   pushAll,
   pushPairs,
 } from '../arguments.ts';
+import { withoutClaim } from '../claim-text.ts';
 import type { Definitions } from '../definition.ts';
 import {
   bytesOption,
@@ -411,12 +412,15 @@ function pushValues(argv: Argument[], values: Pairs<Bytes, Argument, object>): A
   return pushPairs(argv, values, 'values', (key, value, name) => argv.push(key, argument(value, name)));
 }
 
+/** The value of a string key. A claim of `getOrCompute` is no value yet. */
+const valueOrNull = (reply: ReplyValue): Bulk | null => withoutClaim(shape.bulkOrNull(reply));
+
 /** The definitions of {@link StringReads}. */
 export const stringReads = {
-  get: { encode: (key) => ['GET', bytes(key, 'key')], shape: shape.bulkOrNull },
+  get: { encode: (key) => ['GET', bytes(key, 'key')], shape: valueOrNull },
   mget: {
     encode: (keys) => pushAll(['MGET'], keys, 'keys', bytes),
-    shape: shape.arrayOf(shape.bulkOrNull),
+    shape: shape.arrayOf(valueOrNull),
   },
   strlen: { encode: (key) => ['STRLEN', bytes(key, 'key')], shape: shape.integer },
   digestOf: {
@@ -447,7 +451,7 @@ export const stringWrites = {
   set: {
     encode: (key, value, options) =>
       pushSetOptions(['SET', bytes(key, 'key'), argument(value, 'value')], checkComparisons(options)),
-    shape: (reply, [, , options]) => (options?.get === true ? shape.bulkOrNull(reply) : reply !== null),
+    shape: (reply, [, , options]) => (options?.get === true ? valueOrNull(reply) : reply !== null),
   },
   compareAndSet: {
     encode: (key, expected, value, options) => {
@@ -464,10 +468,10 @@ export const stringWrites = {
     encode: (key, condition) => pushDelexOptions(['DELEX', bytes(key, 'key')], checkComparisons(condition)),
     shape: shape.yes,
   },
-  getdel: { encode: (key) => ['GETDEL', bytes(key, 'key')], shape: shape.bulkOrNull },
+  getdel: { encode: (key) => ['GETDEL', bytes(key, 'key')], shape: valueOrNull },
   getex: {
     encode: (key, options) => pushGetexOptions(['GETEX', bytes(key, 'key')], options),
-    shape: shape.bulkOrNull,
+    shape: valueOrNull,
   },
   setnx: {
     encode: (key, value) => ['SETNX', bytes(key, 'key'), argument(value, 'value')],

@@ -10,12 +10,11 @@
 import { randomUUID } from 'node:crypto';
 import { logBug } from '../../base/bugs.ts';
 import type { Bytes } from '../../native/addon.ts';
+import { CLAIM_PREFIX, claimIdOf } from '../claim-text.ts';
 import type { ExpiryOptions } from '../families/strings.ts';
 import type { Commands } from '../families/table.ts';
 import type { Async, Bulk } from '../variants.ts';
 
-/** No JSON text starts with it. The id of the claim and the id of its owner follow, each after a colon. */
-const PREFIX = 'holdfast:computing';
 /** The owner renews the expiry of its claim at this interval. */
 export const RENEW_MS = 1_000;
 /** Another process takes over a claim that was not renewed for this time. */
@@ -26,31 +25,34 @@ const ABANDONED_MS = 5_000;
  */
 const EXPIRY = { px: 600_000 };
 
-/** Returns the id of the claim in `text`, or `undefined` if the key is missing or has a value. */
-export function claimIdOf(text: string | null): string | undefined {
-  return text?.startsWith(`${PREFIX}:`) ? text.split(':')[2] : undefined;
+/** The method that is like `get`, but also returns a claim. A symbol, so that it is not part of the public API. */
+export const GET_WITH_CLAIM = Symbol('getWithClaim');
+
+/** The commands with which claims are read and written. */
+export interface ClaimCommands extends Commands<Async<Bulk>> {
+  [GET_WITH_CLAIM](key: Bytes): Promise<Bulk | null>;
 }
 
 /** Returns the string of `key`, which can be a claim. */
-export async function readText(commands: Commands<Async<Bulk>>, key: Bytes): Promise<string | null> {
-  return (await commands.get(key))?.toString() ?? null;
+export async function readText(commands: ClaimCommands, key: Bytes): Promise<string | null> {
+  return (await commands[GET_WITH_CLAIM](key))?.toString() ?? null;
 }
 
 /** A claim that this process has or tries to get. */
 export class Claim {
   /** Stays the same when another process takes over, and so changes only if the key is written or deleted. */
   readonly id: string;
-  readonly #commands: Commands<Async<Bulk>>;
+  readonly #commands: ClaimCommands;
   readonly #key: Bytes;
   readonly #text: string;
   #mayBeStored = false;
 
   /** `id` is that of the claim to take over. Without it, the claim is new. */
-  constructor(commands: Commands<Async<Bulk>>, key: Bytes, id: string = randomUUID()) {
+  constructor(commands: ClaimCommands, key: Bytes, id: string = randomUUID()) {
     this.id = id;
     this.#commands = commands;
     this.#key = key;
-    this.#text = `${PREFIX}:${id}:${randomUUID()}`;
+    this.#text = `${CLAIM_PREFIX}:${id}:${randomUUID()}`;
   }
 
   /** Stores the claim if the key still contains `seen`. Returns whether it did. */

@@ -6,10 +6,9 @@ import { clearInterval, setInterval } from '../../base/timers.ts';
 import { untilAborted } from '../../base/wait.ts';
 import type { Bytes } from '../../native/addon.ts';
 import { keyId } from '../arguments.ts';
+import { claimIdOf } from '../claim-text.ts';
 import type { ExpiryOptions } from '../families/strings.ts';
-import type { Commands } from '../families/table.ts';
-import type { Async, Bulk } from '../variants.ts';
-import { Claim, claimIdOf, RENEW_MS } from './claim.ts';
+import { Claim, type ClaimCommands, RENEW_MS } from './claim.ts';
 import { Deadline } from './deadline.ts';
 
 /** The computations of a client API. A symbol, so that it is not part of the public API. */
@@ -35,7 +34,7 @@ class Attempt {
   readonly #ending = new AbortController();
 
   /** `seen` is the text in the key. `onClaimed` is called before the computation starts. */
-  constructor(commands: Commands<Async<Bulk>>, job: Job, seen: string | null, onClaimed: () => void) {
+  constructor(commands: ClaimCommands, job: Job, seen: string | null, onClaimed: () => void) {
     this.claim = new Claim(commands, job.key, claimIdOf(seen));
     this.#job = job;
     this.result = this.#run(seen, onClaimed);
@@ -87,11 +86,11 @@ class Attempt {
 
 /** The attempts of one client API. */
 export class Computations {
-  readonly #commands: Commands<Async<Bulk>>;
+  readonly #commands: ClaimCommands;
   /** By the id of the claim and the key. An attempt that stores a new claim is also listed without an id until it has it. */
   readonly #attempts = new Map<string, Attempt>();
 
-  constructor(commands: Commands<Async<Bulk>>) {
+  constructor(commands: ClaimCommands) {
     this.#commands = commands;
   }
 

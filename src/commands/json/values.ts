@@ -6,11 +6,10 @@ import { whole } from '../../base/option-checks.ts';
 import { untilAborted } from '../../base/wait.ts';
 import type { Bytes } from '../../native/addon.ts';
 import { bytes, positive } from '../arguments.ts';
+import { claimIdOf } from '../claim-text.ts';
 import { type ExpiryOptions, stringWrites } from '../families/strings.ts';
-import type { Commands } from '../families/table.ts';
 import { checkNames, checkSignal } from '../options.ts';
-import type { Async, Bulk } from '../variants.ts';
-import { claimIdOf, readText } from './claim.ts';
+import { type ClaimCommands, readText } from './claim.ts';
 import type { Computations, Job } from './computations.ts';
 import { Deadline, DeadlineError } from './deadline.ts';
 import {
@@ -45,13 +44,13 @@ export interface ComputeOptions extends ExpiryOptions {
  * `Output`. Without a schema, that is the JSON form of `Input`, so a `Date` is a string. A schema can convert it back.
  */
 export class JsonValues<Input, Output = Parsed<Input>> {
-  readonly #commands: Commands<Async<Bulk>>;
+  readonly #commands: ClaimCommands;
   readonly #computations: Computations;
   readonly #schema: StandardSchema<Input, Output> | undefined;
 
   /** @internal */
   constructor(
-    commands: Commands<Async<Bulk>>,
+    commands: ClaimCommands,
     computations: Computations,
     schema: StandardSchema<Input, Output> | undefined,
   ) {

@@ -2,7 +2,8 @@
 
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { TestCluster } from '../../support/cluster.ts';
+import { repliesOf } from '../../resp-server/raw-client.ts';
+import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 import { ROOT } from '../../support/markdown.ts';
 import { sendSignal } from '../../support/processes.ts';
 import { kill, startProgram } from '../../support/program.ts';
@@ -84,6 +85,18 @@ for (const { name, start, isMissing } of DEPLOYMENTS) {
       ({ a, b } = deployment);
     }, 60_000);
     afterAll(() => deployment[Symbol.asyncDispose]());
+
+    test('a key that is being computed has no value for other reads', async () => {
+      const { compute, started, resolve } = pending();
+      const result = a.json().getOrCompute('hidden', compute);
+      await started;
+      const reads = [b.get('hidden'), b.bytes.get('hidden'), b.mget(['hidden']), b.getex('hidden')];
+      expect(await Promise.all(reads)).toEqual([null, null, [null], null]);
+      expect(await b.multi().get('hidden').exec()).toEqual([null]);
+      expect(await b.transaction((tx) => tx.get('hidden'))).toBeNull();
+      resolve('done');
+      expect([await result, await b.get('hidden')]).toEqual(['done', '"done"']);
+    });
 
     test('200 concurrent callers of each key share one computation, and each receives its own object', async () => {
       for (const key of ['x', 'y', 'z']) {
@@ -289,4 +302,25 @@ test('fake timers delay no caller', async () => {
   await hung.started;
   expect(await deployment.b.json().getOrCompute('k', () => 'of b')).toBe('of b');
   await expect(first).rejects.toMatchObject({ code: 'TIMEOUT' });
+});
+
+test.for([false, true])('Redis clients and synchronous reads see no claim (log: %s)', async (hasLog) => {
+  using dir = temporaryDirectory();
+  await using store = await open({ resp: { port: 0 }, ...(hasLog && { dir: dir.path }) });
+  const { compute, started, resolve } = pending();
+  const result = store.json().getOrCompute('k', compute);
+  await started;
+  const { local } = store;
+  expect([local.get('k'), local.strlen('k'), local.getrange('k', 0, 9), local.digestOf('k')]).toEqual([
+    null,
+    0,
+    '',
+    null,
+  ]);
+  const replies = await repliesOf(store.respAddress?.port, 'GET k; MGET k; STRLEN k; GETEX k; GET k');
+  expect(replies.slice(0, 6)).toEqual(['$-1', '*1', '$-1', ':0', '$-1', '$-1']);
+  // A replay of the log, by any release, has to see what the script has seen.
+  expect(await store.call('EVAL', "return redis.call('STRLEN', KEYS[1])", 1, 'k')).toBe(92);
+  resolve('done');
+  expect(await result).toBe('done');
 });

@@ -5,7 +5,7 @@ use crate::binding::calls::handle::{Call, Handle, add_function};
 use crate::binding::runtime::argument::{Accept, ArgBuffer, integer, number};
 use crate::binding::runtime::failure::{FAULTED, Failure, Outcome};
 use crate::binding::runtime::js::{self, check_system};
-use crate::command::{self, Spec, families::string, families::zset};
+use crate::command::{self, Spec, claim, families::string, families::zset};
 use crate::keyspace::{Class, Db, Expiry, Keyspace};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -186,7 +186,9 @@ fn incrby(call: &Call<'_, 2>) -> Outcome {
 fn run<const N: usize>(call: &Call<'_, N>, spec: &Spec, argv: &[&[u8]]) -> Outcome {
     let run = |db: &mut Db<'_>| spec.run(db, argv);
     let reply = if !spec.write {
-        read(call, argv[1], run)?
+        read(call, argv[1], |db| {
+            run(db).map(|reply| claim::hide_derived(db, spec.name, argv, reply))
+        })?
     } else if spec.grows(argv) {
         Some(grow(call, argv[1], run)?)
     } else {

@@ -59,7 +59,7 @@ const TABLES = {
     /(?<!name\()['"](holdfast-[\w-]+)['"]/g,
   ],
   replconf: [/remote\/redis-save\.ts/, /\['(holdfast-[\w-]+)',/g],
-  keyPrefix: [/^src\/commands\/(api\/lock|json)/, /['`](holdfast:[\w:]+)/g],
+  keyPrefix: [/^src\/commands\/(api\/lock|claim-text|json)/, /['`](holdfast:[\w:]+)/g],
   file: [
     /src\/(disk|platform|cli\/dev|console\/token|cluster\/(sharing|members|archive\/storage\/(?!s3)))/,
     /^(?:export )?const \w+(?:: &str)? = ['"]([a-z.][a-z.-]+)['"];/gm,

@@ -6,7 +6,8 @@ import { processClock } from '../../../../dist/cluster/clock.js';
 import { ServedTime } from '../../../../dist/cluster/members/served-time.js';
 import { ActiveWait, messageOfWait } from '../../../../dist/cluster/sharing/active-wait.js';
 import { isVoteDue, openingPids, Presence, setVoteDue } from '../../../../dist/cluster/sharing/presence.js';
-import { Claim, claimIdOf } from '../../../../dist/commands/json/claim.js';
+import { claimIdOf } from '../../../../dist/commands/claim-text.js';
+import { Claim, type ClaimCommands } from '../../../../dist/commands/json/claim.js';
 import { storedToken } from '../../../../dist/console/token.js';
 import { activePidOf, DirectoryLock } from '../../../../dist/disk/directory-lock.js';
 import { keptName } from '../../../../dist/disk/kept-name.js';
@@ -87,12 +88,15 @@ export const processFiles: Sample = {
 export const claim: Sample = {
   async write() {
     await using store = await open();
-    await new Claim(store, 'key').take(null);
-    return { text: String(await store.get('key')), ttlMs: String(await store.pttl('key')) };
+    await new Claim(store as typeof store & ClaimCommands, 'key').take(null);
+    return { text: String(await store.call('GET', 'key')), ttlMs: String(await store.pttl('key')) };
   },
   async read({ text = '', ttlMs }) {
     await using store = await open();
     await store.set('key', text, { px: Number(ttlMs) });
-    return { id: claimIdOf(text), isAbandoned: await new Claim(store, 'key').isAbandoned() };
+    return {
+      id: claimIdOf(text),
+      isAbandoned: await new Claim(store as typeof store & ClaimCommands, 'key').isAbandoned(),
+    };
   },
 };

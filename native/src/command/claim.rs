@@ -1,0 +1,20 @@
+//! Hides the claims of `getOrCompute` from the reads that do not return a whole string.
+
+use crate::keyspace::Db;
+use crate::reply::Reply;
+use crate::value::claim::{CLAIM_BYTES, is_claim};
+
+/// Replaces the reply of a command that returns a part or a property of a claim by its reply for a missing key.
+#[inline]
+pub fn hide_derived(db: &Db<'_>, name: &str, argv: &[&[u8]], reply: Reply) -> Reply {
+    let missing = match name {
+        "strlen" if reply == Reply::count(CLAIM_BYTES) => Reply::Int(0),
+        "getrange" | "substr" => Reply::bulk(b""),
+        "digest" => Reply::Null,
+        _ => return reply,
+    };
+    match db.string(argv[1]) {
+        Ok(Some(bytes)) if is_claim(bytes) => missing,
+        _ => reply,
+    }
+}
