@@ -1,5 +1,7 @@
 /** Recognizes the archives of development builds from before format 1 of the directory (rule V8). */
 import { HoldfastError } from '../../base/errors.ts';
+import type { EntryId } from '../../raft/types.ts';
+import { compareEntryIds } from './layout.ts';
 import type { StoredObject } from './storage/storage.ts';
 
 /** Their manifests were called `status`, or the names of their logs and snapshots had no cluster version. */
@@ -9,22 +11,15 @@ const EARLIER_NAME =
 /** Whether such a build has stored `object`. */
 export const isEarlierObject = ({ name }: StoredObject): boolean => EARLIER_NAME.test(name);
 
-/** In every layout, the name of a log object or a snapshot begins with its last entry id, which sorts as text. */
-const endOf = ({ name }: StoredObject): string => /\/(\d{16}-\d{16})-[\d-]+$/.exec(name)?.[1] ?? '';
+/** Whether `object` has entries after `end`. In every layout, its name begins with its last entry id. */
+export function endsAfter({ name }: StoredObject, end: EntryId): boolean {
+  const [, term, index] = /\/(\d{16})-(\d{16})-[\d-]+$/.exec(name) ?? [];
+  return compareEntryIds({ term: Number(term), index: Number(index) }, end) > 0;
+}
 
-/**
- * Throws `VERSION` if such a build has stored an object in the listing whose writes a restore would miss.
- *
- * @param readable - The shard's other objects. A release that has continued the archive has uploaded those writes again.
- */
-export function refuseEarlierLayout(
-  listing: readonly StoredObject[],
-  readable: readonly StoredObject[] = [],
-): void {
-  const earlier = listing.filter(isEarlierObject);
-  if (earlier.length === 0) return;
-  const covered = readable.map(endOf).sort().at(-1);
-  const found = earlier.find((object) => covered === undefined || endOf(object) > covered);
+/** Throws `VERSION` if the listing has an object of such a build. If it were ignored, a restore would miss its writes. */
+export function refuseEarlierLayout(listing: readonly StoredObject[]): void {
+  const found = listing.find(isEarlierObject);
   if (found === undefined) return;
   const reason = `the archive has backups of a development build that this release cannot read, such as ${found.name}`;
   const remedy =

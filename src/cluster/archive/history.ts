@@ -11,7 +11,7 @@
  */
 import type { RestorePoint } from '../../disk/archive-origin.ts';
 import type { EntryId, LogIndex } from '../../raft/types.ts';
-import { isEarlierObject, refuseEarlierLayout } from './earlier-layout.ts';
+import { endsAfter, isEarlierObject, refuseEarlierLayout } from './earlier-layout.ts';
 import {
   compareEntryIds,
   folders,
@@ -68,8 +68,8 @@ interface Listed {
   readonly timeline: Pick<Timeline, 'number' | 'start' | 'logId'>;
   /** Sorted by `end`. */
   readonly snapshots: readonly SnapshotObject[];
-  /** Those of a development build, which this release cannot read. */
-  readonly earlierSnapshots: readonly StoredObject[];
+  /** The objects of a development build among those listed so far. This release cannot read them. */
+  earlier: readonly StoredObject[];
   /** The log objects that end at `logsFrom` or later, sorted by `end`. `logsByEnd` indexes the same objects. */
   logs: readonly LogObject[];
   logsByEnd: ReadonlyMap<string, readonly LogObject[]>;
@@ -87,7 +87,7 @@ function deadEnd(number: number): Listed {
   return {
     timeline,
     snapshots: [],
-    earlierSnapshots: [],
+    earlier: [],
     logs: [],
     logsByEnd: new Map(),
     logsFrom: NO_ENTRY,
@@ -131,6 +131,16 @@ export class ShardHistory {
       .sort(compareEntryIds)
       .at(-1);
     return end && { timeline: number, end, index: end.index };
+  }
+
+  /**
+   * V8: throws `VERSION` if a development build has stored writes in timeline `number` that a restore to `tip` would miss.
+   *
+   * @param tip - Undefined if an object is missing, which such a build may have stored under another name.
+   */
+  async refuseEarlierWrites(number: number, tip: RestorePoint | undefined): Promise<void> {
+    const { earlier } = await this.#list(number);
+    refuseEarlierLayout(earlier.filter((object) => tip === undefined || endsAfter(object, tip.end)));
   }
 
   /** Whether timeline `number` now has a snapshot that is not in the cached listing. */
@@ -287,7 +297,7 @@ export class ShardHistory {
         : {
             timeline,
             snapshots: snapshotsIn(listing, place),
-            earlierSnapshots: listing.filter(isEarlierObject),
+            earlier: listing.filter(isEarlierObject),
             logs: [],
             logsByEnd: new Map(),
             logsFrom: undefined,
@@ -357,7 +367,11 @@ export class ShardHistory {
     const place = { timeline: listed.timeline.number, shard: this.shard };
     const listing = await this.#objects.storage.list(folders.log(place), names.beforeLog(place, from));
     const logs = logsIn(listing, place);
-    refuseEarlierLayout([...listed.earlierSnapshots, ...listing], [...listed.snapshots, ...logs]);
+    listed.earlier = [...listed.earlier, ...listing.filter(isEarlierObject)];
+    // V8: the objects of a development build are only ignored if a restore has somewhere else to start.
+    const start = startOf(listed.timeline, this.shard);
+    const isFirst = (log: LogObject) => start !== undefined && compareEntryIds(log.from, start) === 0;
+    if (listed.snapshots.length === 0 && !logs.some(isFirst)) refuseEarlierLayout(listed.earlier);
     listed.logs = logs;
     listed.logsByEnd = Map.groupBy(listed.logs, ({ end }) => keyOf(end));
     listed.logsFrom = from;

@@ -129,6 +129,7 @@ export async function completeTips(
   const tips = await Promise.all(histories.map((history) => completeTip(history, timeline.number, manifest)));
   for (const history of histories) {
     const tip = tips[history.shard];
+    await history.refuseEarlierWrites(timeline.number, tip);
     if (tip === undefined) throw await incomplete(objects, history, timeline);
     points.push(tip);
   }

@@ -163,15 +163,15 @@ it.each(['a snapshot', 'the whole log'])(
   },
 );
 
-it('an archive whose newest writes have only earlier names is refused', async () => {
+it.each([0, 1, -1])('an archive whose log object %i has only an earlier name is refused', async (at) => {
   using archive = new TestArchive();
   await using store = await archive.open();
-  for (const key of ['k', 'later']) {
+  for (const key of ['k', 'later', 'last']) {
     await store.set(key, 'v');
     await archived(store);
   }
   await store.close();
-  const newest = join(archive.path, archive.names(/\/log\//).at(-1) ?? '');
-  renameSync(newest, newest.replace(/-\d+$/, ''));
+  const path = join(archive.path, archive.names(/\/log\//).at(at) ?? '');
+  renameSync(path, path.replace(/-\d+$/, ''));
   await expect(archive.open({}, { readOnly: true })).rejects.toMatchObject({ code: 'VERSION' });
 });
