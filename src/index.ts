@@ -65,6 +65,7 @@ export type {
   CertificateStatus,
   DirectoryProcess,
   RespPort,
+  SettingStatus,
   ShardStatus,
   SnapshotCounts,
   StoreStatus,

@@ -8,6 +8,8 @@ import { isError } from './kinds.ts';
 export type ErrorTag =
   /** An archive has answered, and an object is missing or invalid. Denied access proves neither. */
   | 'damaged'
+  /** An archive's storage has answered, and there is no archive: its location is empty, or does not exist. */
+  | 'noArchive'
   /** The other side has accepted the connection, but does not reply. */
   | 'noHandshake'
   /** We have a secret, and the other side replies in plain text. It may not be a peer at all. */

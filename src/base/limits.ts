@@ -22,6 +22,8 @@ export const limits = {
   dateMsMax: 8.64e15,
   /** The longest `backup.intervalMs`: a day. */
   backupIntervalMsMax: 86_400_000,
+  /** The longest `backup.retentionMs`: ten years. */
+  backupRetentionMsMax: 3_650 * 86_400_000,
   /** How long `close()` waits for pending calls, and on a peer also for new leaders. */
   closeDrainMs: 3_000,
   /** Size of a frame between peers, including its header. A request with a value of 512 MiB fits. */

@@ -179,6 +179,15 @@ function archiveLines(cluster: ClusterStatus): string[] {
     });
 }
 
+/** Returns a line with the settings that are not at their default. */
+function settingsLines(cluster: ClusterStatus): string[] {
+  const settings = bestInformed(cluster).find((status) => status.settings)?.settings ?? [];
+  const texts = settings
+    .filter(({ source }) => source !== 'default')
+    .map(({ name, value, source }) => `${name} ${value || 'none'} (${source})`);
+  return texts.length === 0 ? [] : [printable(`settings: ${texts.join('; ')}`)];
+}
+
 /** Returns a line for each directory that several processes share. */
 function processLines({ peers }: ClusterStatus): string[] {
   return peers.flatMap(({ name, processes: [active, ...others] = [] }) => {
@@ -194,6 +203,7 @@ export function render(report: StatusReport): string {
   const lines = [
     ...processLines(report),
     ...archiveLines(report),
+    ...settingsLines(report),
     ...(version === undefined ? [] : [versionLine(version)]),
     ...problems.map(({ severity, title, detail }) => `${severity}: ${title}. ${detail}`),
   ];

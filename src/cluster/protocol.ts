@@ -218,9 +218,13 @@ export interface DriverStatus
   readonly backup?: ShardBackup | undefined;
 }
 
+/** The part of the public status that describes the settings (rule D8). */
+export type SettingsStatus = Pick<StoreStatus, 'settings' | 'pendingOptions' | 'unusedArchive'>;
+
 /** The parts of the public status that are available once the shards are open. `id` identifies this process. */
 export interface OpenedStatus
   extends Pick<StoreStatus, 'shards' | 'version' | 'backup' | 'optionDifferences'>,
+    SettingsStatus,
     Pick<DriverStatus, 'id' | 'moves' | 'storedTable'> {}
 
 /** The backup progress of one shard. */

@@ -18,6 +18,7 @@ export function storeStatusOf(
   opened?: OpenedStatus,
 ): StoreStatus {
   const { id, shards = [], version, backup, moves = [], storedTable, optionDifferences } = opened ?? {};
+  const { settings, pendingOptions, unusedArchive } = opened ?? {};
   const namesakes = peers.filter((peer) => peer.isConnected && peer.name === name);
   return {
     name,
@@ -29,6 +30,9 @@ export function storeStatusOf(
     ...(backup && { backup }),
     ...(copies !== undefined && { placement: { copies, moves, storedTable } }),
     ...(optionDifferences?.length && { optionDifferences }),
+    ...(settings && { settings }),
+    ...(pendingOptions && { pendingOptions }),
+    ...(unusedArchive && { unusedArchive }),
     ...(isDiscovered && { isDiscovered }),
   };
 }

@@ -12,13 +12,14 @@ import { Jobs } from '../rdb/native-jobs.ts';
 import type { ShardStatus } from '../status/status.ts';
 import { type Engine, StoreReads } from './engine.ts';
 import { mergeFile } from './load.ts';
+import { settingStatusesOf, settingsStateOf } from './settings.ts';
 
 /** No other release reads this data. */
 const VERSION = native.clusterVersions.newest;
 
 /** Creates a store that consists of a single keyspace of this process. */
 export function memoryEngine(checked: CheckedOptions): Engine {
-  const { self, memoryLimit, limits, notifyKeyspaceEvents, localSlots } = checked;
+  const { self, memoryLimit, limits, notifyKeyspaceEvents, givenSettings, localSlots } = checked;
   const id = native.keyspaceCreate(memoryLimit, limits);
   native.setKeyspaceEvents(id, notifyKeyspaceEvents);
   const clock = checked.clock && KeyspaceClock.follow(id, checked.clock);
@@ -56,6 +57,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
         shards: [shardOf(self.name)],
         peers: [{ ...self, isMember: true, hasVote: true, isConnected: true }],
         version: { current: VERSION, available: VERSION, blockedBy: [] },
+        settings: settingStatusesOf(settingsStateOf(id, givenSettings), givenSettings),
       };
     },
     close: async (others) => {

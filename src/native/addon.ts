@@ -373,6 +373,10 @@ export interface Native
   statistics(id: number): NativeStatistics;
   /** The settings of a keyspace that `CONFIG SET` can change, with the names of Redis. */
   settings(id: number): [name: string, value: string][];
+  /** The names of the settings whose value comes from `CONFIG SET`. */
+  changedSettings(id: number): string[];
+  /** The options that a store has last applied, with the names of their settings. Empty until it has recorded any (rule D8). */
+  appliedOptions(id: number): [name: string, value: string][];
   /** The encoded position in the stream of the Redis server that a keyspace follows. Empty if there is none. */
   upstreamPosition(id: number): string;
   /** The number of keys, and the number of keys with an expiry, for each database. */

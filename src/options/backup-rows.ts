@@ -3,9 +3,21 @@
 import { limits } from '../base/limits.ts';
 import type { BackupOptions } from './backup.ts';
 import type { RowsOf } from './rows.ts';
+import type { Syntax } from './syntax.ts';
 import * as kind from './value-kinds.ts';
 
 const DAY_MS = 86_400_000;
+
+/** The only text form of the option `backup` itself. */
+export const NO_BACKUP: Syntax<false> = {
+  placeholder: 'false',
+  parse(text) {
+    if (text === 'false') return false;
+    throw new TypeError(
+      'Expected false. To name an archive, use HOLDFAST_BACKUP_ARCHIVE or --backup-archive.',
+    );
+  },
+};
 
 export const BACKUP_OPTIONS = {
   archive: {
@@ -33,7 +45,7 @@ export const BACKUP_OPTIONS = {
     help: 'milliseconds between log uploads; a disaster loses up to two intervals of writes',
   },
   retentionMs: {
-    kind: kind.milliseconds(1_000, 3_650 * DAY_MS),
+    kind: kind.milliseconds(1_000, limits.backupRetentionMsMax),
     default: 7 * DAY_MS,
     flag: '--backup-retention-ms',
     help: 'how far back in time the data can be restored, in milliseconds',

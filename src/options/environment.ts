@@ -58,7 +58,7 @@ export function optionsFromEnv(
       'a password, users or TLS are set for Redis clients, but no address; set HOLDFAST_RESP_PORT, or call optionsFromEnv({ resp: { port } })',
     );
   }
-  if (options.backup !== undefined && options.backup.archive === undefined)
+  if (options.backup && options.backup.archive === undefined)
     throw new TypeError('backup options are set, but not the archive location; set HOLDFAST_BACKUP_ARCHIVE');
   // Each process would open a store of its own and report that it is ready, and each would have a part of the writes.
   const isAlone = (options.peers ?? options.statefulSet ?? options.listen) === undefined;
@@ -176,14 +176,16 @@ function refuseEmptyLocations(options: OpenOptions, env: Environment, defaults: 
     );
   };
   if (options.dir === '' && defaults.dir !== '') refuse('--dir', 'dir');
-  if (options.backup?.archive !== '' || defaults.backup?.archive === '') return;
-  if (options.backup.mustExist) {
+  if (!hasEmptyArchive(options) || hasEmptyArchive(defaults)) return;
+  if ((options.backup || undefined)?.mustExist) {
     throw new TypeError(
       'the archive must exist (HOLDFAST_BACKUP_MUST_EXIST), but its location is empty; set HOLDFAST_BACKUP_ARCHIVE',
     );
   }
   refuse('--backup-archive', 'backup');
 }
+
+const hasEmptyArchive = ({ backup }: OpenOptions): boolean => backup !== false && backup?.archive === '';
 
 /**
  * Removes what an image or a unit file has set for all of its processes, but this one does not use. An empty
@@ -194,7 +196,7 @@ export function withoutUnusedParts(given: OpenOptions, defaults: OpenOptions = {
   const { resp, ...options } = given;
   // An empty or undefined value from the application stays, so that `open()` can refuse it.
   if (options.dir === '' && defaults.dir !== '') delete options.dir;
-  if (options.backup?.archive === '' && defaults.backup?.archive !== '') delete options.backup;
+  if (hasEmptyArchive(options) && !hasEmptyArchive(defaults)) delete options.backup;
   if (resp?.port !== undefined) return { ...options, resp };
   if (resp?.path === undefined) return options;
   const { host: _, ...local } = resp;

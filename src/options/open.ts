@@ -17,7 +17,7 @@ import { TIMERS } from '../raft/limits.ts';
 import type { Timers } from '../raft/types.ts';
 import type { Logger, StoreEvents } from '../status/events.ts';
 import type { Health } from '../status/health.ts';
-import type { BackupOptions } from './backup.ts';
+import type { BackupOptions, CheckedBackupOptions } from './backup.ts';
 import {
   checkDiscovery,
   hasNames,
@@ -35,6 +35,7 @@ import {
 } from './keyspace.ts';
 import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.ts';
 import { type Checked, checkValues, isSet, refusedNames } from './rows.ts';
+import { givenSettingsOf, type Settings } from './settings.ts';
 import { expandStatefulSet, type StatefulSetOptions } from './stateful-set.ts';
 import { type StoreOptions, type StoreSecrets, storeOptionsOf, storeSecretsOf } from './store-options.ts';
 import { isSrvName } from './syntax.ts';
@@ -229,9 +230,9 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /**
    * Continuously backs up snapshots and the log to an archive. A cluster that starts without data restores itself from
    * the archive before `open` resolves. An unreachable archive never stops a running store; see the `backupFailed`
-   * event. Default: none.
+   * event. A store remembers that it has backups, and reports a process without this option. `false` ends them.
    */
-  backup?: BackupOptions;
+  backup?: BackupOptions | false;
   /**
    * Tracks the store's state from the moment `open` is called, so you can answer probes while `open` is pending.
    * Becomes {@link Store.health}. Default: a new `Health`.
@@ -249,7 +250,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
 export type StoreListeners = { [E in keyof StoreEvents]?: (...args: StoreEvents[E]) => void };
 
 /** The options of a store in this process with their defaults, each checked by itself. */
-type Values = Omit<Checked<typeof OPTIONS, 'data'>, 'replica' | 'timers'> & {
+type Values = Omit<Checked<typeof OPTIONS, 'data'>, 'replica' | 'timers' | 'backup'> & {
+  readonly backup: CheckedBackupOptions | undefined;
   readonly peerKind: PeerKind;
   readonly timers: Timers;
 };
@@ -297,6 +299,8 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefu
   /** The hash slots that `store.local` may read, or undefined for all. With `copies`, these are the slots of `localKeys`. */
   readonly localSlots: number[] | undefined;
   readonly resp: CheckedRespOptions | undefined;
+  /** The options that the store remembers, if the application has passed them (rule D8). */
+  readonly givenSettings: Partial<Settings>;
   /** With `dir`: what the processes of the directory compare. */
   readonly storeOptions: StoreOptions;
   readonly storeSecrets: StoreSecrets;
@@ -387,13 +391,15 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     localSlots:
       values.copies === undefined ? undefined : (values.localKeys ?? []).map((tag) => native.slotOf(tag)),
     resp: values.resp && checkResp(values.resp, options.resp ?? {}, surroundings),
+    givenSettings: givenSettingsOf(options, values),
     storeOptions: values.dir === undefined ? {} : storeOptionsOf(checked),
     storeSecrets: values.dir === undefined ? {} : storeSecretsOf(checked),
   };
 }
 
-function valuesOf({ replica, timers, ...values }: Checked<typeof OPTIONS, 'data'>): Values {
-  return { ...values, peerKind: replica ? 'replica' : 'member', timers: { ...TIMERS, ...timers } };
+function valuesOf({ replica, timers, backup, ...values }: Checked<typeof OPTIONS, 'data'>): Values {
+  const peerKind = replica ? 'replica' : 'member';
+  return { ...values, peerKind, timers: { ...TIMERS, ...timers }, backup: backup || undefined };
 }
 
 /** Replaces a made-up name with the one that `dir` keeps. Throws `IO` if the directory cannot be used. */

@@ -83,6 +83,8 @@ export interface Scoped {
    * - `process`: the value only concerns its own process.
    */
   readonly scope: 'store' | 'fixed' | 'process';
+  /** The store remembers the option (rule D8), so its processes need not agree on it. */
+  readonly isRemembered?: true;
   /** Any new value can lose data. So the lock is handed over only for the value that was last in force in the directory. */
   readonly mayLoseData?: true;
   /** A restart with a new value is a normal step of operating the store, so it gets no warning despite `mayLoseData`. */
@@ -99,7 +101,7 @@ export interface KeptValues {
   readonly maxMemory?: number;
   readonly maxMemoryPolicy?: string;
   readonly rollbackWindowMs?: number;
-  readonly backup?: { readonly retentionMs?: number };
+  readonly backup?: { readonly retentionMs?: number } | false;
 }
 
 /** Rows by the name of their option. */

@@ -17,6 +17,9 @@ const SECRETS: ReadonlySet<string> = new Set(['secret', 'password', 'users']);
 
 const ROWS: Readonly<Record<string, Row<unknown> & Scoped>> = OPTIONS;
 
+/** Whether the options of processes are compared in `name`. The others are only published for 0.1.0, which compares them. */
+export const isCompared = (name: string): boolean => ROWS[name]?.isRemembered !== true;
+
 /** `checked` contains the result of `checkValues` for each option. */
 export function storeOptionsOf(checked: Readonly<Record<string, unknown>>): StoreOptions {
   const values = withoutDefaults(ROWS, checked);
@@ -48,7 +51,7 @@ function withoutDefaults(rows: Rows, checked: object): Record<string, unknown> {
   const entries = Object.entries(rows).flatMap(([name, row]) => {
     const value = Reflect.get(checked, name);
     if (value === undefined || ('default' in row && value === row.default)) return [];
-    return [[name, row.kind.rows ? withoutDefaults(row.kind.rows, value) : value]];
+    return [[name, row.kind.rows && value ? withoutDefaults(row.kind.rows, value) : value]];
   });
   return Object.fromEntries(entries);
 }
@@ -66,7 +69,7 @@ function canonical(value: unknown, hidden: ReadonlySet<string>, name = ''): unkn
 
 /** Returns the names of the options that differ, in the order of the table. */
 export function differingOptions(one: StoreOptions, other: StoreOptions): string[] {
-  return Object.keys(ROWS).filter((name) => one[name]?.digest !== other[name]?.digest);
+  return Object.keys(ROWS).filter((name) => isCompared(name) && one[name]?.digest !== other[name]?.digest);
 }
 
 /**
@@ -76,6 +79,7 @@ export function differingOptions(one: StoreOptions, other: StoreOptions): string
  */
 export function riskyOptions(next: StoreOptions, inForce: StoreOptions): string[] {
   return Object.keys(next).filter((name) => {
+    if (!isCompared(name)) return false;
     const row = ROWS[name];
     const value = next[name];
     const before = inForce[name];
@@ -84,16 +88,14 @@ export function riskyOptions(next: StoreOptions, inForce: StoreOptions): string[
   });
 }
 
-/** Returns the {@link riskyOptions} that deserve a warning at a restart. A limit without eviction deletes nothing. */
+/** Returns the {@link riskyOptions} that deserve a warning at a restart. */
 export function destructiveOptions(next: StoreOptions, inForce: StoreOptions): string[] {
-  return riskyOptions(next, inForce).filter(
-    (name) => !ROWS[name]?.isRoutineChange && next[name]?.keeps !== Number.MAX_VALUE,
-  );
+  return riskyOptions(next, inForce).filter((name) => !ROWS[name]?.isRoutineChange);
 }
 
 /**
  * Whether a process with the options `next` should have the lock instead of one with `current`: it has all of the same values,
- * sets more options, and none of them is risky. A stray script must not make a store evict keys or prune its archive.
+ * sets more options, and none of them is risky. A stray script must not turn off `fsync` or end a rollback window.
  */
 export function shouldReplace(current: StoreOptions, next: StoreOptions, inForce: StoreOptions): boolean {
   const differing = differingOptions(current, next);

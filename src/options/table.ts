@@ -7,7 +7,7 @@
  */
 import { limits } from '../base/limits.ts';
 import { checkLimits } from '../native/collection-limits.ts';
-import { BACKUP_OPTIONS } from './backup-rows.ts';
+import { BACKUP_OPTIONS, NO_BACKUP } from './backup-rows.ts';
 import { DISCOVERY_OPTIONS, STATEFUL_SET_OPTIONS, STATEFUL_SET_WORDING } from './member-rows.ts';
 import type { OpenOptions } from './open.ts';
 import type { RespOptions } from './resp.ts';
@@ -374,7 +374,8 @@ export const OPTIONS = {
     defaultText: 'no limit',
     stores: DATA_AND_KEYSPACE,
     scope: 'store',
-    // Without eviction, a limit only refuses writes. The first limit is then a risk, but a change of it deletes nothing.
+    isRemembered: true,
+    // Only 0.1.0 reads this amount, to decide about a handover. Without eviction, a change of the limit deletes nothing.
     keeps: ({ maxMemory, maxMemoryPolicy }) =>
       maxMemory === undefined
         ? Infinity
@@ -382,8 +383,9 @@ export const OPTIONS = {
           ? Number.MAX_VALUE
           : maxMemory,
     flag: '--max-memory',
-    help: 'memory limit for the keys and values of all shards, or 0 for none; the same on every peer',
-    details: 'See [Memory](../guides/memory.md#limit)',
+    help: 'memory limit for the keys and values of all shards, or 0 for none',
+    details:
+      'See [Memory](../guides/memory.md#limit). A store [remembers it](deployment.md#remembered-settings)',
     ifMissing: 'the data can grow until the process runs out of memory',
   },
   maxMemoryPolicy: {
@@ -400,9 +402,9 @@ export const OPTIONS = {
     default: 'noeviction',
     stores: DATA_AND_KEYSPACE,
     scope: 'store',
-    mayLoseData: true,
+    isRemembered: true,
     flag: '--max-memory-policy',
-    help: 'which keys are evicted at `maxMemory`; the same on every peer',
+    help: 'which keys are evicted at `maxMemory`',
   },
   notifyKeyspaceEvents: {
     kind: kind.eventLetters,
@@ -411,6 +413,7 @@ export const OPTIONS = {
     stores: DATA_AND_KEYSPACE,
     // The leader of a shard decides which events its writes produce.
     scope: 'store',
+    isRemembered: true,
     flag: '--notify-keyspace-events',
     help: "letters of the keyspace notifications to publish, as in Redis, such as `'KEA'`",
     details: 'See [Keyspace notifications](../guides/pubsub.md#keyspace-notifications)',
@@ -429,13 +432,17 @@ export const OPTIONS = {
     details: 'See [Collection limits](#collection-limits)',
   },
   backup: {
-    kind: kind.group(BACKUP_OPTIONS, { example: "{ archive: 's3://bucket/prefix' }" }),
+    kind: kind.orFalse(kind.group(BACKUP_OPTIONS, { example: "{ archive: 's3://bucket/prefix' }" })),
     defaultText: 'none',
     stores: DATA,
     scope: 'store',
-    keeps: ({ backup }) => backup?.retentionMs ?? BACKUP_OPTIONS.retentionMs.default,
-    flag: false,
-    help: 'sends snapshots and the log to an archive, from which an empty cluster restores itself',
+    keeps: ({ backup }) => (backup || undefined)?.retentionMs ?? BACKUP_OPTIONS.retentionMs.default,
+    flag: {
+      name: '--backup',
+      syntax: NO_BACKUP,
+      help: 'ends the backups of a store that has had an archive',
+    },
+    help: 'sends snapshots and the log to an archive, from which an empty cluster restores itself; `false` ends the backups',
     details: 'See [Disaster recovery](../operations/recovery.md)',
     ifMissing: 'the data is neither backed up nor restored',
   },

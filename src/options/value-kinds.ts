@@ -176,6 +176,15 @@ export function group<R extends Rows>(rows: R, wording: GroupWording): Kind<Chec
   };
 }
 
+/** A value of `kind`, or `false` to turn the feature off. */
+export function orFalse<T>(kind: Kind<T>): Kind<T | false> {
+  return {
+    description: `${kind.description} or \`false\``,
+    ...(kind.rows && { rows: kind.rows }),
+    check: (value, name, store) => value !== false && kind.check(value, name, store),
+  };
+}
+
 /** The path of a certificate or a key. The error omits the value, because it may be a key instead of its path. */
 export const pemFile: Kind<string> = {
   ...path('file'),

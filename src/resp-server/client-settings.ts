@@ -33,6 +33,8 @@ export interface ClientSettings {
   readonly output: Readonly<Record<(typeof CLASSES)[number], OutputLimit>>;
   /** The changed values of the settings in {@link IGNORED_DEFAULTS}. */
   readonly ignored: Readonly<Record<string, string>>;
+  /** The names of all settings that `CONFIG SET` has changed only for this process, so that a restart resets them. */
+  readonly unsaved: readonly string[];
 }
 
 const DEFAULTS: ClientSettings = {
@@ -46,6 +48,7 @@ const DEFAULTS: ClientSettings = {
     pubsub: [limits.respPushBytesMax, 8 * MiB, 60],
   },
   ignored: {},
+  unsaved: [],
 };
 
 /** Returns new settings with the defaults of Redis, or with `memory` a view of the settings of another thread. */

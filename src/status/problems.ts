@@ -258,6 +258,19 @@ export const PROBLEMS = {
         ];
     },
   },
+  OptionsPending: {
+    severity: 'warning',
+    page: 'docs/reference/deployment.md#remembered-settings',
+    *find(facts) {
+      for (const { name, pendingOptions } of ownAndOthers(facts)) {
+        if (pendingOptions === undefined) continue;
+        yield [
+          `The store does not use the ${Object.keys(pendingOptions.values).join(' and ')} that ${name} was started with`,
+          `The option could delete data, or another process has chosen the present value. To apply it, ${pendingOptions.remedy}.`,
+        ];
+      }
+    },
+  },
   MemoryHigh: {
     severity: 'warning',
     *find({ self }) {
@@ -282,6 +295,15 @@ export const PROBLEMS = {
         const failing = statuses.filter(({ backup }) => backup?.error?.message === message);
         yield [`Uploads to the archive are failing on ${namesOf(failing)}`, message];
       }
+    },
+  },
+  BackupMissing: {
+    severity: 'warning',
+    page: 'docs/reference/deployment.md#remembered-settings',
+    *find(facts) {
+      for (const { name, unusedArchive } of ownAndOthers(facts))
+        if (unusedArchive !== undefined)
+          yield [`${name} uploads no backups`, `${capitalized(missingBackupText(unusedArchive))}.`];
     },
   },
   BackupOverdue: {
@@ -328,6 +350,18 @@ export function problemsOf(facts: Facts): Problem[] {
     const { severity, find }: ProblemKind = PROBLEMS[name];
     return [...find(facts)].map(([title, detail]) => ({ name, severity, title, detail, page: pageOf(name) }));
   });
+}
+
+/** Explains why a store with this remembered archive has no backups now. */
+export function missingBackupText(archive: string): string {
+  const text = `the store is backed up to ${archive}, but its process has no backup option, so a restore could miss its writes`;
+  return `${text}. They are uploaded once a process with that option runs the store. To end the backups, or if this is a copy of the store, set backup: false (--backup false)`;
+}
+
+/** Returns one status for each name, preferring that of this process, which may be a standby. */
+function ownAndOthers(facts: Facts): StoreStatus[] {
+  const statuses = [...statusesOf(facts), facts.self?.metrics?.cluster ?? []].flat();
+  return [...new Map(statuses.map((status) => [status.name, status])).values()];
 }
 
 function otherSecret({ name, error }: PeerStatus, isUpForPeers: boolean): Finding {

@@ -1,7 +1,7 @@
 /** Checks a status that has arrived over the network. */
 
 import { HoldfastError } from '../base/errors.ts';
-import { listOf, number, objectOf, optional, string } from '../base/json-shape.ts';
+import { listOf, number, objectOf, optional, recordOf, string } from '../base/json-shape.ts';
 import type { StoreStatus } from './status.ts';
 
 /** An object with at least these fields. Unlike `objectOf`, it is not tied to a type. */
@@ -36,6 +36,9 @@ const CHECKED = partial({
   ),
   version: partial({ current: number, blockedBy: listOf(partial({ name: string })) }),
   optionDifferences: optional(listOf(string)),
+  settings: optional(listOf(partial({ name: string, value: string, source: string }))),
+  pendingOptions: optional(partial({ values: recordOf(string), remedy: string })),
+  unusedArchive: optional(string),
   backup: optional(
     partial({ archive: string, intervalMs: number, error: optional(partial({ message: string })) }),
   ),

@@ -35,11 +35,29 @@ export interface StoreStatus {
    * agree.
    */
   readonly optionDifferences?: readonly string[] | undefined;
+  /** The settings in force. Absent until this process has caught up, and on a peer whose release remembers no options. */
+  readonly settings?: readonly SettingStatus[] | undefined;
+  /** The options of this process that the store has not applied, by name, and how to apply them. Absent if there are none. */
+  readonly pendingOptions?:
+    | { readonly values: Readonly<Record<string, string>>; readonly remedy: string }
+    | undefined;
+  /** The store's archive, if this process is active but has no `backup` option, and so uploads nothing. */
+  readonly unusedArchive?: string | undefined;
   /**
    * Early in `open()`: a human-readable description of the data that the process is loading, or of why it is waiting
    * for its peer list or for the listed processes.
    */
   readonly waitsFor?: string | undefined;
+}
+
+/** A limit, a policy or a backup setting of a store. */
+export interface SettingStatus {
+  /** The name of its option, such as `maxMemory`, or else its name in `CONFIG SET`. */
+  readonly name: string;
+  /** As `CONFIG GET` shows it: sizes are in bytes, and `0` or an empty string means none. */
+  readonly value: string;
+  /** What has last changed it. `option` includes the options of processes that have since exited. */
+  readonly source: 'default' | 'option' | 'CONFIG SET';
 }
 
 /** The state of a shard on one peer. */

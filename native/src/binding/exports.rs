@@ -219,6 +219,18 @@ fn settings(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     })
 }
 
+fn changed_settings(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
+    let names = in_use(env, id)?.keyspace.changed_settings();
+    array(env, &names, |name| text(env, name))
+}
+
+fn applied_options(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
+    let options = Vec::from_iter(in_use(env, id)?.keyspace.options());
+    array(env, &options, |(name, value)| {
+        array(env, &[name, value], |part| text(env, part))
+    })
+}
+
 fn digest(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     text(env, &format!("{:032x}", in_use(env, id)?.keyspace.digest()))
 }
@@ -316,6 +328,8 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"statistics" statistics;
         c"databaseSizes" database_sizes;
         c"settings" settings;
+        c"changedSettings" changed_settings;
+        c"appliedOptions" applied_options;
         c"upstreamPosition" upstream_position;
         c"digest" digest;
         c"commandTable" command_table;

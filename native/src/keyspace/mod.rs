@@ -65,7 +65,7 @@ pub use memory::size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_wi
 pub use memory::usage::{NO_TOUCH, Usage};
 pub use scan::SCAN_CURSOR_BITS;
 pub use scripts::Scripts;
-pub use settings::{SettingTexts, check_settings};
+pub use settings::{OPTIONS_MARK, OptionTexts, SettingTexts, check_option, check_settings};
 pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
 pub use table::entry::StringBuilder;
@@ -229,6 +229,7 @@ pub struct Keyspace {
     limits: CurrentLimits,
     /// The settings that `CONFIG SET` has changed.
     changed_settings: Mutex<SettingTexts>,
+    options: Mutex<OptionTexts>,
 }
 
 impl std::fmt::Debug for Keyspace {
@@ -282,6 +283,7 @@ impl Keyspace {
             preimage_bytes: Arc::default(),
             limits: CurrentLimits::default(),
             changed_settings: Mutex::default(),
+            options: Mutex::default(),
         }
     }
 

@@ -1,5 +1,5 @@
-//! The settings that `CONFIG SET` changes while a keyspace runs. With a log they are replicated state, and
-//! exact snapshots contain the changed ones.
+//! The settings that `CONFIG SET` changes while a keyspace runs, and the options of `open()` that a store remembers
+//! (rule D8). With a log both are replicated state, and exact snapshots contain them.
 
 use super::{Classes, Db, Keyspace, MemoryLimit, Policy};
 use crate::status::Status;
@@ -10,6 +10,21 @@ use std::ops::RangeInclusive;
 
 /// Values by the names of Redis.
 pub type SettingTexts = BTreeMap<&'static str, String>;
+
+/// The options that a store has last applied, by the names of their settings. Empty until it has recorded any, and
+/// afterwards it has at least [`OPTIONS_MARK`]. The caller gives a meaning to names beyond [`OPTION_DEFAULTS`].
+pub type OptionTexts = BTreeMap<String, String>;
+
+/// The first name of a request that records options. A release that remembers no options refuses it as an unknown
+/// setting, and keeps running with the options of its process.
+pub const OPTIONS_MARK: &[u8] = b"options";
+
+/// The settings that have an option. They only guide a leader's decisions, so peers stay equal if they differ in them.
+const OPTION_DEFAULTS: [(&str, &str); 3] = [
+    ("maxmemory", "0"),
+    ("maxmemory-policy", "noeviction"),
+    ("notify-keyspace-events", ""),
+];
 
 /// The greatest integer that JavaScript represents exactly.
 const MEMORY_BYTES_MAX: usize = (1 << 53) - 1;
@@ -33,6 +48,14 @@ enum Field<'s> {
 }
 
 impl Settings {
+    fn defaults() -> Settings {
+        Settings {
+            limits: Limits::DEFAULT,
+            memory: MemoryLimit::NONE,
+            events: Classes::default(),
+        }
+    }
+
     #[rustfmt::skip]
     fn fields(&mut self) -> Vec<(&'static str, Field<'_>)> {
         use Field::{Bytes, Count};
@@ -158,6 +181,16 @@ impl Keyspace {
             .map(|(name, field)| (*name, field.text()))
             .collect()
     }
+
+    /// Returns the names of the settings whose value comes from `CONFIG SET`.
+    pub fn changed_settings(&self) -> Vec<&'static str> {
+        self.changed_settings.lock().keys().copied().collect()
+    }
+
+    /// Returns the options that the store has last applied.
+    pub fn options(&self) -> OptionTexts {
+        self.options.lock().clone()
+    }
 }
 
 /// Checks the arguments of [`Db::configure`].
@@ -165,12 +198,20 @@ impl Keyspace {
 /// # Errors
 /// The error of `CONFIG SET`.
 pub fn check_settings(pairs: &[&[u8]]) -> Result<(), Status> {
-    let mut settings = Settings {
-        limits: Limits::DEFAULT,
-        memory: MemoryLimit::NONE,
-        events: Classes::default(),
-    };
-    settings.change(pairs).map(drop)
+    Settings::defaults().change(pairs).map(drop)
+}
+
+/// Checks one of the [`OptionTexts`].
+///
+/// # Errors
+/// The error of `CONFIG SET`.
+pub fn check_option(name: &[u8], value: &[u8]) -> Result<(), Status> {
+    let is_setting = OPTION_DEFAULTS.iter().any(|(known, _)| known.as_bytes() == name);
+    if is_setting {
+        check_settings(&[name, value])
+    } else {
+        Ok(())
+    }
 }
 
 impl Db<'_> {
@@ -179,9 +220,59 @@ impl Db<'_> {
     /// # Errors
     /// The error of `CONFIG SET`. No setting has changed.
     pub fn configure(&mut self, pairs: &[&[u8]]) -> Result<(), Status> {
-        let keyspace = self.keyspace;
-        let mut settings = keyspace.copy_settings();
+        let mut settings = self.keyspace.copy_settings();
         let changed = settings.change(pairs)?;
+        self.put_in_force(&settings)?;
+        self.keyspace.changed_settings.lock().extend(changed);
+        Ok(())
+    }
+
+    /// Adds to the remembered options. Each applies unless `CONFIG SET` has chosen another value, and a setting without
+    /// an option returns to its default. Names and values alternate in `pairs`. The command must have locked all segments.
+    ///
+    /// # Errors
+    /// The error of `CONFIG SET`. Nothing has changed.
+    pub fn record_options(&mut self, pairs: &[&[u8]]) -> Result<(), Status> {
+        let (pairs, []) = pairs.as_chunks::<2>() else {
+            return Err(Status::Syntax);
+        };
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let mut options = self.keyspace.options();
+        options.extend(pairs.iter().map(|[name, value]| (text(name), text(value))));
+        let mut settings = self.keyspace.copy_settings();
+        let mut changed = self.keyspace.changed_settings.lock().clone();
+        for (name, default) in OPTION_DEFAULTS {
+            let option = options.get(name).map_or(default, String::as_str);
+            let applied = settings.change(&[name.as_bytes(), option.as_bytes()])?;
+            match changed.get(name) {
+                Some(value) if applied.get(name) != Some(value) => {
+                    settings.change(&[name.as_bytes(), value.as_bytes()])?;
+                }
+                _ => drop(changed.remove(name)),
+            }
+        }
+        self.put_in_force(&settings)?;
+        *self.keyspace.changed_settings.lock() = changed;
+        *self.keyspace.options.lock() = options;
+        Ok(())
+    }
+
+    /// Takes the changed settings and the options of an exact snapshot. If the snapshot has no options, because its
+    /// release remembers none, those of this keyspace stay.
+    ///
+    /// # Errors
+    /// The error of `CONFIG SET`.
+    pub fn restore_settings(&mut self, changed: &[&[u8]], options: &[&[u8]]) -> Result<(), Status> {
+        if !options.is_empty() {
+            self.keyspace.changed_settings.lock().clear();
+            self.keyspace.options.lock().clear();
+            self.record_options(options)?;
+        }
+        self.configure(changed)
+    }
+
+    fn put_in_force(&mut self, settings: &Settings) -> Result<(), Status> {
+        let keyspace = self.keyspace;
         let limits = LimitsRef::of(settings.limits);
         // Other peers may succeed, so this peer must not continue with the old limits.
         assert!(
@@ -199,7 +290,6 @@ impl Db<'_> {
             keyspace.forget_ceiling();
         }
         keyspace.listeners().set_classes(settings.events);
-        keyspace.changed_settings.lock().extend(changed);
         Ok(())
     }
 }

@@ -117,6 +117,8 @@ pub struct KeyspaceSnapshot {
     counts: BTreeMap<Database, (usize, usize)>,
     /// The settings that were changed before the start.
     pub settings: SettingTexts,
+    /// The options that the store had applied at the start.
+    pub options: super::OptionTexts,
     /// See [`super::Upstream::position`].
     pub upstream_position: Vec<u8>,
     recorder: Arc<dyn Recorder>,
@@ -363,6 +365,7 @@ fn new_snapshot(guards: &[Guard<'_>], keyspace: &Keyspace, recorder: &Arc<dyn Re
         wall_offset: keyspace.wall_offset(),
         counts,
         settings: keyspace.changed_settings.lock().clone(),
+        options: keyspace.options(),
         upstream_position: keyspace.upstream.position(),
         recorder: recorder.clone(),
         preimages: PreimageQueue::new(

@@ -44,7 +44,7 @@ const TIMEOUT_MS = 60_000;
 const PROGRESS_EVERY_MS = 200;
 
 const STOPPED_NOTE =
-  'The application is not running. If it sets maxMemory or backup, eviction and archiving happen at its next start.';
+  'The application is not running. If it sets backup, the keys are archived at its next start.';
 
 /** Returns the options that the identity in `dir` dictates. Changes no file. `instead` is the command for a cluster. */
 function optionsOf(dir: string, instead: string): OpenOptions {

@@ -81,7 +81,7 @@ function checkFlags({ name, replica, peers, listen, secret, tls, resp, backup }:
   if (tls !== undefined && !(tls.certFile && tls.keyFile && tls.caFile)) throw incompletePeerTls();
   if (resp?.tls !== undefined && !(resp.tls.certFile && resp.tls.keyFile))
     throw new UsageError('TLS for Redis clients needs --resp-tls-cert and --resp-tls-key');
-  if (backup !== undefined && backup.archive === undefined)
+  if (backup && backup.archive === undefined)
     throw new UsageError('the other --backup-* flags need --backup-archive');
   if (isPeer && secret === undefined && tls === undefined)
     warn('no secret and no TLS: every process that reaches the peer port can act as a peer');

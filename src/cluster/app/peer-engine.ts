@@ -2,6 +2,7 @@ import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { logBug } from '../../base/bugs.ts';
 import { HoldfastError, storeClosed } from '../../base/errors.ts';
+import { untilAborted } from '../../base/wait.ts';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.ts';
 import type { Executor } from '../../commands/executor.ts';
 import type { Bulk } from '../../commands/variants.ts';
@@ -39,6 +40,7 @@ import {
 import { PeerMetrics } from './metrics.ts';
 import { nextAttempt, type OpenAttempt } from './open-attempt.ts';
 import { Opening } from './opening.ts';
+import { OptionChanges } from './option-changes.ts';
 import { Peer } from './peer.ts';
 import { processPeerPlatform } from './platform.ts';
 import { QuorumWatch } from './quorum-watch.ts';
@@ -73,6 +75,7 @@ export class PeerEngine implements Engine, Cluster {
   /** Whether the store has faulted because its files were no longer at their path. */
   #isMoved = false;
   protected readonly opening: Opening;
+  readonly #optionChanges: OptionChanges;
 
   constructor(
     options: CheckedOptions,
@@ -117,6 +120,13 @@ export class PeerEngine implements Engine, Cluster {
     });
     this.opening = this.newOpening(options, attempt, this.peer, this.quorum, this.reporter);
     this.#metrics = new PeerMetrics(this.peer);
+    const hostedShards = () => this.servedShards;
+    this.#optionChanges = new OptionChanges({
+      options,
+      peer: this.peer,
+      reporter: this.reporter,
+      hostedShards,
+    });
     for (const id of this.peer.shards.keyspaces) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
     const send = (shard: number, resp: Buffer) => this.#client(shard).encoded(resp);
     this.load = (path, watched) => loadKeys(path, options.shards, send, watched);
@@ -215,8 +225,9 @@ export class PeerEngine implements Engine, Cluster {
     };
   }
 
-  start(): Promise<void> {
-    return this.opening.start();
+  async start(): Promise<void> {
+    await this.opening.start();
+    await untilAborted(this.#optionChanges.apply(), this.options.signal);
   }
 
   get work(): Work | undefined {
@@ -322,6 +333,7 @@ export class PeerEngine implements Engine, Cluster {
 
   async close(others: Promise<unknown>): Promise<void> {
     const closed = storeClosed();
+    this.#optionChanges.stop();
     this.quorum.stop();
     for (const executor of this.#executors) executor.close(closed);
     for (const handle of this.#handles.application) handle.release();
@@ -389,6 +401,7 @@ export class PeerEngine implements Engine, Cluster {
     const { lost } = this.#attempt;
     this.#metrics.observe(event);
     this.opening.observe(event);
+    if (event.event === 'directory' && event.hasLock) void this.#optionChanges.apply();
     switch (event.event) {
       case 'leader':
         this.reporter.deliver('leader', { ...withoutTag(event), leader: this.peer.nameOf(event.leader) });

@@ -82,6 +82,10 @@ export class Peer {
   id: MemberId = 0;
   /** The size of the send queues to other peers, as of the last {@link status} call. */
   sendQueueBytes = 0;
+  /** Whether no other process had the directory open when this one took its lock. Always true without `dir`. */
+  #hasEnteredAlone = false;
+  /** Whether this process has bootstrapped the cluster, or is a member that has restarted from its directory. */
+  #hasStartedMember = false;
   readonly #options: CheckedOptions;
   readonly #deps: PeerDeps;
   readonly #caughtUp = deferred();
@@ -117,6 +121,11 @@ export class Peer {
   /** Whether the cluster has only one member. */
   get hasSingleMember(): boolean {
     return this.peers.filter(({ isMember }) => isMember).length <= 1;
+  }
+
+  /** Whether this process may apply options that delete data, because no running process has chosen others (rule D8). */
+  get hasFoundStoreUnused(): boolean {
+    return this.#hasEnteredAlone && this.#hasStartedMember;
   }
 
   /** Starts the threads. Resolves once this peer has caught up and, if it is in line for a vote, has become a voter. */
@@ -161,6 +170,7 @@ export class Peer {
     for (; this.state.isIn('opening'); await delay(clock, POLL_MS)) {
       if (directory === undefined || directory.tryEnter()) {
         activeWait.read(undefined);
+        this.#hasEnteredAlone = directory?.presence.hasOpenOthers() !== true;
         return { name: 'active' };
       }
       // The active process may repair the files. Restart `open()` to check again, or this process could later discard them.
@@ -343,6 +353,7 @@ export class Peer {
     const standby = this.#newStandby(directory, member);
     this.#switch('handingOver', standby, async () => {
       const setup = this.#newSetup(standby);
+      this.#hasEnteredAlone = false;
       this.#event({ event: 'directory', hasLock: false });
       await this.link.callWith(portsOf(setup), 'handOver', setup);
       if (this.state.isIn('faulted')) return;
@@ -498,8 +509,10 @@ export class Peer {
   }
 
   #receive(notice: FromWorker): void {
-    if (notice.type === 'bootstrapped') this.id = notice.self;
-    else if (notice.type === 'event') this.#event(notice.event);
+    if (notice.type === 'bootstrapped') {
+      this.id = notice.self;
+      this.#hasStartedMember = notice.restarted || notice.bootstrap.members.some(({ id }) => id === this.id);
+    } else if (notice.type === 'event') this.#event(notice.event);
     else if (notice.type === 'fault') this.#fault(notice.failure);
     else if (notice.type === 'stopped' && notice.damage) {
       // A fault has reported its own reason.

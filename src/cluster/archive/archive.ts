@@ -4,6 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { rethrowBug } from '../../base/bugs.ts';
+import { tagged } from '../../base/error-tags.ts';
 import { HoldfastError } from '../../base/errors.ts';
 import { codeOf } from '../../base/kinds.ts';
 import type { ArchiveOrigin, RestorePoint } from '../../disk/archive-origin.ts';
@@ -171,7 +172,10 @@ export class Archive {
   #checkMayBeEmpty(): void {
     const { archive, mustExist, readOnly } = this.#options;
     if (mustExist || readOnly)
-      throw archiveError(`${archive} contains no backups, but is expected to. Check its spelling`);
+      throw tagged(
+        'noArchive',
+        archiveError(`${archive} contains no backups, but is expected to. Check its spelling`),
+      );
   }
 
   #objects(archiveId: string): Objects {

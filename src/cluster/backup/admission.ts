@@ -34,13 +34,16 @@ export interface AdmissionDeps {
   readonly ownership: Ownership;
   readonly bootstrapped: Bootstrapped;
   readonly shards: readonly UploadedShard[];
+  /** Whether `open()` is still pending. A promotion must not fail because of `backup.mustExist`. */
+  readonly isStarting: boolean;
 }
 
 /**
  * The outcome of an {@link Admission}. `lost`: this cluster was bootstrapped from the archive, but another cluster
- * claimed the archive first. Otherwise the archive has continued without this store.
+ * claimed the archive first. `absent`: there is no archive, despite `backup.mustExist`. Otherwise the archive has
+ * continued without this store.
  */
-export type Decision = 'serve' | 'lost' | Continued;
+export type Decision = 'serve' | 'lost' | 'absent' | Continued;
 
 /** Decides at startup whether the shards may run, or another store has superseded their data in the archive. */
 export class Admission {
@@ -72,7 +75,14 @@ export class Admission {
    * Decides whether the loaded shards may start. Returns undefined while waiting to hear from the archive or a leader.
    */
   decide(): Decision | undefined {
-    const { shards, bootstrapped, clock } = this.#deps;
+    const { shards, bootstrapped, clock, options, ownership, isStarting } = this.#deps;
+    const isNew = isStarting && !bootstrapped.restarted;
+    const mustExist = isStarting && options.mustExist;
+    // The other peers cannot tell that this process's own location is mistyped. If it joined, a rollout would go on.
+    if (mustExist && ownership.isAbsent && ownership.failure !== undefined) return 'absent';
+    if ((isNew || mustExist) && ownership.verdict === undefined && !this.#isUnreachable) return undefined;
+    // A process that joined a rewound cluster would carry the discarded data past the restart of all its peers.
+    if (isNew && !this.#isUnclaimed && ownership.isRewound) return 'successor';
     // A leader has already passed this check, and a member that hears one is part of a working cluster.
     if (shards.some(({ shard, reports }) => reports.get(shard) !== undefined)) return 'serve';
     const decision = this.#isUnclaimed
@@ -96,11 +106,15 @@ export class Admission {
   }
 
   #decideRestart(): Decision | undefined {
-    const { ownership, clock } = this.#deps;
-    const { state, verdict, failure } = ownership;
-    if (state === undefined || verdict === undefined)
-      return failure !== undefined || clock.now() - this.#loadedAtMs >= PROMPT_MS ? 'serve' : undefined;
+    const { state, verdict } = this.#deps.ownership;
+    if (state === undefined || verdict === undefined) return this.#isUnreachable ? 'serve' : undefined;
     return verdict.kind === 'wait' && this.#isOldCopy(state) ? 'copy' : (supersededBy(verdict) ?? 'serve');
+  }
+
+  /** Whether to give up waiting for the archive's first reply. */
+  get #isUnreachable(): boolean {
+    const { ownership, clock } = this.#deps;
+    return ownership.failure !== undefined || clock.now() - this.#loadedAtMs >= PROMPT_MS;
   }
 
   /**
@@ -137,7 +151,9 @@ export class Admission {
   /** Returns the error message for a decision other than `serve`. Never rejects. */
   async explain(decision: Exclude<Decision, 'serve'>): Promise<string> {
     const { archive, options, ownership, bootstrapped, shards } = this.#deps;
-    const { state } = ownership;
+    const { state, failure } = ownership;
+    if (decision === 'absent')
+      return `${failure?.message}. This process does not start, because of backup.mustExist`;
     if (decision === 'lost' || state?.newest === undefined)
       return `another cluster has just started using ${options.archive}, so this one has accepted no write. Start it again with an empty directory, and it will wait for that cluster`;
     const { archiveId, newest } = state;

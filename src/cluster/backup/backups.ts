@@ -12,12 +12,14 @@ import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { logBug } from '../../base/bugs.ts';
 import { storeClosed } from '../../base/errors.ts';
+import { limits } from '../../base/limits.ts';
 import { delay } from '../../base/wait.ts';
 import type { VersionRange } from '../../disk/entry-version.ts';
 import type { BootstrapRecord } from '../../disk/identity.ts';
 import type { ShardId } from '../../engine/router.ts';
 import type { CheckedBackupOptions } from '../../options/backup.ts';
 import type { WorkerSettings } from '../../options/open.ts';
+import type { Settings } from '../../options/settings.ts';
 import type { Debug, EntryId, MemberId, Milliseconds } from '../../raft/types.ts';
 import { archiveError } from '../archive/objects.ts';
 import type { OpenArchive } from '../archive/thread.ts';
@@ -62,6 +64,8 @@ export interface BackupsDeps {
   readonly clock: Clock;
   readonly versions: VersionRange;
   readonly network: Network;
+  /** Returns the store's settings, or undefined until shard 0 has caught up. */
+  readonly settingsInForce: () => Settings | undefined;
   readonly openArchive: (options: CheckedBackupOptions) => OpenArchive;
   readonly archiveKeptBytesMax?: number | undefined;
   readonly emit: (event: WorkerEvent) => void;
@@ -89,6 +93,8 @@ export class Backups {
    * `members.recover()` and `holdfast recover --peer`.
    */
   readonly #check: BootstrapCheck | undefined;
+  /** The option `backup` with the store's retention. */
+  readonly #uploadOptions: (Omit<CheckedBackupOptions, 'retentionMs'> & { retentionMs: number }) | undefined;
   /** Set while the loaded shards wait for the startup check that the archive has not superseded their data. */
   #admission: Admission | undefined;
   /**
@@ -136,8 +142,10 @@ export class Backups {
     if (peerKind === 'member') this.#ownership = ownership;
     this.#check = new BootstrapCheck({ ...shared, ownership, fail: (...args) => this.#fail(...args) });
     const onFork = (message: string) => emit({ event: 'backupFailed', code: 'ARCHIVE', message });
-    if (!options.readOnly)
-      this.uploads = new Uploads({ ...shared, shardCount, ownership: this.#ownership, onFork });
+    if (options.readOnly) return;
+    this.#uploadOptions = { ...options };
+    const uploadsDeps = { ...shared, options: this.#uploadOptions, shardCount, onFork };
+    this.uploads = new Uploads({ ...uploadsDeps, ownership: this.#ownership });
   }
 
   /** Starts the periodic tick, which reads the archive and drives the uploads. */
@@ -236,7 +244,7 @@ export class Backups {
     if (ownership === undefined || archive === undefined || options === undefined) return undefined;
     if (hasServed && !this.#isUnchecked) return undefined;
     const deps = { archive: archive.calls, options, clock, ownership, bootstrapped, shards: uploads.shards };
-    return this.#admit(new Admission(deps));
+    return this.#admit(new Admission({ ...deps, isStarting: !hasServed }));
   }
 
   async #admit(admission: Admission): Promise<boolean> {
@@ -445,6 +453,7 @@ export class Backups {
       const { network, settings } = this.#deps;
       // With `backup.readOnly`, the archive's id is needed only for the bootstrap, so stop polling after that.
       if (!settings.backup?.readOnly || network.bootstrap === undefined) this.#ownership?.tick();
+      this.#updateRetention();
       this.uploads?.tick();
       this.#tellWait();
       this.#tellState();
@@ -454,6 +463,18 @@ export class Backups {
       this.#told.report = report;
       network.changed?.();
     });
+  }
+
+  /**
+   * D8: keeps all backups until the store's retention is known. This process's own option counts if it is longer, because
+   * the process may be about to apply it.
+   */
+  #updateRetention(): void {
+    const { settings, settingsInForce } = this.#deps;
+    if (this.#uploadOptions === undefined || !this.uploads?.areLoaded) return;
+    const inForce = settingsInForce()?.['backup-retention-ms'] ?? limits.backupRetentionMsMax;
+    const own = settings.givenSettings['backup-retention-ms'] ?? 0;
+    this.#uploadOptions.retentionMs = Math.max(Number(inForce), Number(own));
   }
 
   get #ownWait(): ArchiveWait | undefined {

@@ -1,6 +1,7 @@
 /** Polls the archive's exclusive write lease, and acquires it when `judge` allows that (rule B4). */
 
 import { rethrowBug } from '../../base/bugs.ts';
+import { tagOf } from '../../base/error-tags.ts';
 import type { VersionRange } from '../../disk/entry-version.ts';
 import type { BootstrapRecord } from '../../disk/identity.ts';
 import { type KnownArchive, readKnownArchive, rememberArchive } from '../../disk/known-archive.ts';
@@ -75,6 +76,8 @@ export interface OwnershipDeps extends TaskDeps {
 /** Tracks which cluster holds the archive's exclusive write lease, and acquires it when this process may. */
 export class Ownership {
   readonly watch: WriterWatch;
+  /** Whether the last read has failed because there is no archive at the location. */
+  isAbsent = false;
   readonly #deps: OwnershipDeps;
   readonly #task: Task;
   #state: ArchiveState | undefined;
@@ -267,8 +270,10 @@ export class Ownership {
     const isServing = this.#deps.shards()?.haveBeenLed;
     const state = await archive.readState(clusterId, isServing, this.#isExpected).catch((error) => {
       this.watch.interrupt();
+      this.isAbsent = tagOf(error) === 'noArchive';
       throw error;
     });
+    this.isAbsent = false;
     const writer = writerOf(state);
     this.watch.observe(state, beganAtMs, writer !== undefined && this.#knowsRun(writer.runId));
     this.#pauseMs = Math.min(

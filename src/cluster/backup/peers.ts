@@ -79,13 +79,11 @@ export class BackupPeers {
   }
 
   /**
-   * Whether a peer with the `backup` option is waiting for a data directory's lock, and so will replace the member
-   * that has the lock when it exits.
+   * Whether a peer is waiting for a data directory's lock, and so will replace the member that has the lock when it
+   * exits. One without the `backup` option counts too, because its writes are uploaded later.
    */
   get hasStandby(): boolean {
-    return [...this.#network.connected.values()].some(
-      ({ id, waiting, report }) => waiting && report?.backup !== undefined && !this.isClosing(id),
-    );
+    return [...this.#network.connected.values()].some(({ id, waiting }) => waiting && !this.isClosing(id));
   }
 
   isClosing(id: MemberId): boolean {

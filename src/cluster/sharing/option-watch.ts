@@ -25,6 +25,7 @@ import { replaceFile } from '../../disk/durable-file.ts';
 import {
   destructiveOptions,
   differingOptions,
+  isCompared,
   riskyOptions,
   type StoreOptions,
   type StoreSecrets,
@@ -144,6 +145,12 @@ export class OptionWatch {
     return this.#presence.isVisitor || riskyOptions(this.#own.options, this.#inForce).length > 0;
   }
 
+  /** Whether 0.1.0, which remembers no options in the store, has run the directory with this process's value (rule D8). */
+  wasInForce(name: string): boolean {
+    const digest = this.#own.options[name]?.digest;
+    return !isCompared(name) && digest !== undefined && digest === this.#inForce[name]?.digest;
+  }
+
   /** Returns the line that this process writes to the lock file while it has the lock. */
   lockFileText(): string {
     return this.#presence.isVisitor ? '' : JSON.stringify(this.#own);
@@ -154,7 +161,9 @@ export class OptionWatch {
     if (!this.#own.isOpen || this.#presence.isVisitor) return;
     const before = this.#readRecord();
     const { options } = this.#own;
-    this.#inForce = { ...this.#inForce, ...options };
+    // The store remembers the other options itself, and may have left them pending.
+    const compared = Object.entries(options).filter(([name]) => isCompared(name));
+    this.#inForce = { ...this.#inForce, ...Object.fromEntries(compared) };
     const text = JSON.stringify({ options, inForce: this.#inForce } satisfies OptionRecord);
     if (text !== JSON.stringify(before)) attempt(() => replaceFile(join(this.#dir, RECORD_FILE), text));
   }
@@ -214,7 +223,7 @@ export class OptionWatch {
   }
 
   #dropped(before: StoreOptions): string[] {
-    return Object.keys(before).filter((name) => !(name in this.#own.options));
+    return Object.keys(before).filter((name) => isCompared(name) && !(name in this.#own.options));
   }
 
   /**

@@ -10,9 +10,11 @@ import type { DiskThread } from '../../disk/disk-thread.ts';
 import type { SettledTerms } from '../../disk/identity.ts';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.ts';
 import type { ShardId } from '../../engine/router.ts';
+import { settingsStateOf } from '../../engine/settings.ts';
 import type { NativeLaneSocket } from '../../native/addon-log.ts';
 import { FrameKind } from '../../net/codec/frame.ts';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.ts';
+import type { SettingsState } from '../../options/settings.ts';
 import { type Configuration, electorateOf } from '../../raft/configuration.ts';
 import { InvariantError } from '../../raft/invariant.ts';
 import type { MemberId, Message } from '../../raft/types.ts';
@@ -55,6 +57,7 @@ import { diskOptionsOf } from './disk-options.ts';
 import { DiskWaits } from './disk-waits.ts';
 import { LogDriver } from './log-driver.ts';
 import { type OpenedShard, openShard } from './open-shard.ts';
+import { settingsStatusOf } from './settings-status.ts';
 import { replayOf, shardStatusOf, storedOf, syncsFirst } from './shard-status.ts';
 
 /**
@@ -155,6 +158,7 @@ export class ShardSet {
       settings: setup.settings,
       runId: setup.runId,
       network,
+      settingsInForce: () => this.#settingsState()?.inForce,
       emit: (event) => post({ type: 'event', event }),
       fault: (failure) => this.fault(failure),
       guard: (work) => this.#guard(work),
@@ -494,7 +498,15 @@ export class ShardSet {
         whyNoCommitPage: this.#pages.whyNone(shard.driver),
       });
     });
-    return { id, shards, version, backup: this.backups.uploads?.status(), moves, storedTable };
+    const settings = settingsStatusOf(this.#setup, this.#settingsState());
+    return { id, shards, version, backup: this.backups.uploads?.status(), moves, storedTable, ...settings };
+  }
+
+  /** Undefined until shard 0 has caught up, because its log may change the settings. */
+  #settingsState(): SettingsState | undefined {
+    const { shards, settings } = this.#setup;
+    if (!this.driver(0)?.isReady) return undefined;
+    return settingsStateOf(shards[0]?.keyspace ?? 0, settings.givenSettings);
   }
 
   /** Records another process's report on the shards that it leads. */

@@ -15,6 +15,7 @@ import { ACL_SETTINGS } from '../acl/settings.ts';
 import type { Client, ServerContext, Settings } from '../client.ts';
 import { CLIENT_SETTINGS, checkedInteger, withChanges } from '../client-settings.ts';
 import { integerOf } from '../command.ts';
+import { IGNORED_DEFAULTS } from '../ignored-settings.ts';
 import { updateInboxLimits } from '../inbox.ts';
 import { activityId } from '../statistics.ts';
 
@@ -205,6 +206,10 @@ export async function applySettings(changes: Settings, server: ServerContext): P
     const reply = await server.executor.execute(request, 2, 'quickest');
     if (reply !== encode.OK) return String(reply);
   }
+  noteUnsaved(
+    [...changes].filter(([name]) => !ofKeyspace.has(name)),
+    server,
+  );
   for (const [name, value] of changes) ACL_SETTINGS.get(name)?.set(server.users, value);
   server.replicaOf.change(changes);
   server.clientSettings.update((settings) => withChanges(settings, changes));
@@ -217,7 +222,20 @@ export async function applySettings(changes: Settings, server: ServerContext): P
   return encode.OK;
 }
 
-/** Runs `CONFIG REWRITE`. The log and the snapshots of a directory already contain the changed settings. */
-export function configRewrite(_: readonly Buffer[], __: Client, { settings }: ServerContext): string {
-  return settings.get('dir') ? encode.OK : encode.error('ERR The server is running without a config file');
+/** Remembers which of these local settings are about to change, for `CONFIG REWRITE`. */
+function noteUnsaved(changes: readonly (readonly [string, string])[], server: ServerContext): void {
+  const present = allSettings(server);
+  const names = changes.flatMap(([name, value]) =>
+    IGNORED_DEFAULTS.has(name) || present.get(name) === value ? [] : name,
+  );
+  server.clientSettings.update((old) => ({ ...old, unsaved: [...new Set([...old.unsaved, ...names])] }));
+}
+
+/** Runs `CONFIG REWRITE`. It writes nothing, because a directory already has all the settings that it can keep. */
+export function configRewrite(_: readonly Buffer[], __: Client, server: ServerContext): string {
+  if (!server.settings.get('dir')) return encode.error('ERR The server is running without a config file');
+  const { unsaved } = server.clientSettings.get();
+  if (unsaved.length === 0) return encode.OK;
+  const reason = `a restart resets ${unsaved.join(', ')}; use an option of open(), or send CONFIG SET after each start`;
+  return encode.error(`ERR Rewriting config file: ${reason}`);
 }

@@ -14,7 +14,7 @@ export function warnOfRelativePaths(given: OpenOptions, { dir, backup }: Checked
   if (dir !== undefined && isRelative(given.dir) && !hasIdentity(dir))
     warn('dir', dir, 'creates a new, empty store in');
   // An archive is often a network volume. Looking for its content could block the application.
-  if (backup !== undefined && isRelative(given.backup?.archive))
+  if (backup !== undefined && given.backup && isRelative(given.backup.archive))
     warn('backup.archive', backup.archive, 'uses the archive in');
 }
 

@@ -9,7 +9,7 @@ import { processClock } from '../../../dist/cluster/clock.js';
 import { OptionWatch } from '../../../dist/cluster/sharing/option-watch.js';
 import { Presence } from '../../../dist/cluster/sharing/presence.js';
 import { checkOpenOptions } from '../../../dist/options/open.js';
-import { shouldReplace } from '../../../dist/options/store-options.js';
+import { isCompared, shouldReplace } from '../../../dist/options/store-options.js';
 import { OPTIONS } from '../../../dist/options/table.js';
 import { temporaryDirectory } from '../../support/cluster.ts';
 import { freePort } from '../../support/ports.ts';
@@ -41,7 +41,7 @@ test('the lock returns to a restarted application, and no write of its queue wor
   for (const how of ['close', 'kill'] as const) {
     await workers.end(app, how);
     const heir = await workers.withLock();
-    const lost = `is now the active process of .*: only process ${app.pid} on .* sets resp, maxMemory, backup`;
+    const lost = `is now the active process of .*: only process ${app.pid} on .* sets resp, backup`;
     await vi.waitFor(
       async () => expect((await warningsOf(heir)).at(-1)?.message).toMatch(RegExp(lost)),
       SOON,
@@ -97,14 +97,14 @@ test('a cluster leader hands over the lock, and keeps its Redis clients', async 
   redis.disconnect();
 });
 
-test('both processes report a difference while it lasts, and a script that evicts does not get the lock', async () => {
+test('both processes report a difference while it lasts, and a script that syncs less does not get the lock', async () => {
   await using workers = new Workers();
   const app = await workers.start({ snapshotLogBytes: '1mb' });
-  const evicting = { maxMemory: 1, maxMemoryPolicy: 'allkeys-lru', secret: 's' } as const;
-  const script = await workers.start({ snapshotLogBytes: '1mb', timeoutMs: 5_000, ...evicting });
-  const options = ['secret', 'maxMemory', 'maxMemoryPolicy'];
+  const risky = { fsync: 'everysec', secret: 's' } as const;
+  const script = await workers.start({ snapshotLogBytes: '1mb', timeoutMs: 5_000, ...risky });
+  const options = ['fsync', 'secret'];
   // A script may end right after `open()`.
-  const message = expect.stringContaining('can lose data because of its maxMemory, maxMemoryPolicy');
+  const message = expect.stringContaining('can lose data because of its fsync');
   expect(await warningsOf(script)).toMatchObject([{ options, message }]);
   await vi.waitFor(async () => expect(await warningsOf(app)).toEqual(await warningsOf(script)), SOON);
   for (const worker of [app, script]) expect(await problemsOf(worker)).toEqual(['OptionsDiffer']);
@@ -131,10 +131,8 @@ test('a process reports the options of a successor that exited right after the h
   };
   const worker = watchOf({});
   worker.lockAcquired(undefined);
-  worker.lockAcquired(watchOf({ maxMemory: '4mb' }).lockFileText());
-  expect(worker.differences).toEqual([
-    expect.stringMatching(/is now the active process of .* sets maxMemory$/),
-  ]);
+  worker.lockAcquired(watchOf({ zone: 'z' }).lockFileText());
+  expect(worker.differences).toEqual([expect.stringMatching(/is now the active process of .* sets zone$/)]);
 });
 
 test.each([
@@ -148,17 +146,16 @@ test.each([
   expect(watch.differences).toEqual([]);
 });
 
-test('a start that drops options warns, and an eviction policy gets the lock back after all have restarted', async () => {
+test('a start that drops options warns, and a risky option gets the lock back after all have restarted', async () => {
   await using workers = new Workers();
-  const cache = { maxMemory: '64mb', maxMemoryPolicy: 'allkeys-lru' } as const;
-  await (await open({ dir: workers.dir, ...cache })).close();
+  await (await open({ dir: workers.dir, ...everysec, maxMemory: '64mb' })).close();
   // After a reboot, the queue worker happens to start first.
   const worker = await workers.start();
-  expect(await warningsOf(worker)).toMatchObject([{ options: ['maxMemory', 'maxMemoryPolicy'] }]);
+  expect(await warningsOf(worker)).toMatchObject([{ options: ['fsync'] }]);
   await workers.end(worker, 'close');
   await workers.end(await workers.start(), 'kill');
   await workers.start();
-  await untilLocked(workers, await workers.start({ ...cache, maxMemory: '128mb' }));
+  await untilLocked(workers, await workers.start(everysec));
 });
 
 test('a restart warns only if it drops an option or can lose data, even after the lock file is deleted', async () => {
@@ -173,18 +170,14 @@ test('a restart warns only if it drops an option or can lose data, even after th
     { options: [name], message: expect.stringContaining(`since its last run: the store now runs ${text}`) },
   ];
   await restart({});
-  expect(await restart({ maxMemory: '64mb' })).toEqual([]);
-  expect(await restart({ maxMemoryPolicy: 'allkeys-lru', maxMemory: '64mb' })).toMatchObject([
-    { options: ['maxMemory', 'maxMemoryPolicy'] },
-  ]);
-  const lower = { ...cache, maxMemory: '4mb' } as const;
-  expect(await restart(lower)).toEqual(warning('maxMemory', 'with a value that can lose data'));
-  expect(await restart({ ...cache, zone: 'z' })).toEqual([]);
+  expect(await restart(cache)).toEqual([]);
+  expect(await restart(everysec)).toEqual(warning('fsync', 'with a value that can lose data'));
+  expect(await restart({ ...everysec, zone: 'z' })).toEqual([]);
   rmSync(join(dir.path, 'lock'));
-  expect(await restart(cache)).toEqual(warning('zone', 'without a value for zone'));
+  expect(await restart(everysec)).toEqual(warning('zone', 'without a value for zone'));
   const address = `127.0.0.1:${await freePort()}`;
-  expect(await restart({ ...cache, name: 'main', peers: { main: address }, listen: address })).toEqual([]);
-  expect(await restart({ ...cache, name: 'main', listen: address })).toEqual(
+  expect(await restart({ ...everysec, name: 'main', peers: { main: address }, listen: address })).toEqual([]);
+  expect(await restart({ ...everysec, name: 'main', listen: address })).toEqual(
     warning('peers', 'with the members recorded in the directory'),
   );
 });
@@ -208,6 +201,7 @@ test('running processes report mismatched passwords, and so does a promoted stan
 const storeOptions = (options: OpenOptions) => checkOpenOptions({ dir: '/data', ...options }).storeOptions;
 const backup = { archive: '/archive' };
 const cache = { maxMemory: '64mb', maxMemoryPolicy: 'allkeys-lru' } as const;
+const everysec = { fsync: 'everysec' } as const;
 
 test.each<[string, active: OpenOptions, before: OpenOptions, waiter: OpenOptions, boolean]>([
   ['a first backup', {}, {}, { backup }, true],
@@ -215,16 +209,20 @@ test.each<[string, active: OpenOptions, before: OpenOptions, waiter: OpenOptions
   ['no uploads', { backup }, { backup }, { backup: { ...backup, readOnly: true }, zone: 'z' }, false],
   ['a shorter retention', {}, { backup }, { backup: { ...backup, retentionMs: 1_000 } }, false],
   ['another interval', {}, { backup }, { backup: { ...backup, intervalMs: 500 } }, true],
-  ['a first limit', { backup }, { backup }, { backup, maxMemory: '1mb' }, false],
-  ['a lower limit without eviction', {}, { maxMemory: '2mb' }, { maxMemory: '1mb' }, true],
-  ['a lower limit with eviction', {}, cache, { ...cache, maxMemory: '1mb' }, false],
-  ['a higher limit with eviction', {}, cache, { ...cache, maxMemory: '1gb' }, true],
-  ['a first eviction policy', {}, { maxMemory: '64mb' }, cache, false],
+  ['the end of the backups', {}, { backup }, { backup: false }, true],
+  ['options that the store remembers', {}, {}, { ...cache, notifyKeyspaceEvents: 'Ex' }, false],
+  ['a backup, whatever those options are', { notifyKeyspaceEvents: 'Ex' }, {}, { backup, ...cache }, true],
   ['no rollback window', {}, {}, { rollbackWindowMs: 0 }, false],
-  ['notifications', {}, {}, { notifyKeyspaceEvents: 'Ex' }, true],
-  ['a backup without the notifications', { notifyKeyspaceEvents: 'Ex' }, {}, { backup }, false],
 ])('whether the lock is handed over for %s', (_, active, before, waiter, expected) => {
   expect(shouldReplace(storeOptions(active), storeOptions(waiter), storeOptions(before))).toBe(expected);
+});
+
+test('0.1.0 can still compare the options that the store remembers', () => {
+  const published = {
+    maxMemory: { digest: '2b3c03c5ccad', keeps: 64 * 1024 * 1024 },
+    maxMemoryPolicy: { digest: '8e80bcf1205d' },
+  };
+  expect(storeOptions(cache)).toEqual(published);
 });
 
 test('what the directory records does not depend on any secret', () => {
@@ -237,14 +235,14 @@ test('what the directory records does not depend on any secret', () => {
 
 test('with copies, a process waiting in open() warns even without a listener', async () => {
   await using workers = new Workers({ shards: 2, copies: 1 });
-  await workers.start({ maxMemory: '64mb' });
+  await workers.start({ zone: 'z' });
   const warned = new Promise((resolve) => process.once('warning', resolve));
   await expect(open({ dir: workers.dir, shards: 2, copies: 1, openTimeoutMs: 200 })).rejects.toThrow(
     'in use',
   );
   expect(await warned).toMatchObject({
     code: 'HOLDFAST_OPTIONS_DIFFER',
-    message: expect.stringContaining('sets maxMemory'),
+    message: expect.stringContaining('sets zone'),
   });
 });
 
@@ -261,7 +259,7 @@ test('equivalent spellings of an option do not count as a difference', () => {
 
 test('the guide lists the store-wide options', () => {
   const names = Object.entries(OPTIONS).flatMap(([name, { scope }]) =>
-    scope === 'store' ? `\`${name}\`` : [],
+    scope === 'store' && isCompared(name) ? `\`${name}\`` : [],
   );
   const guide = readFileSync(new URL('../../../docs/reference/deployment.md', import.meta.url), 'utf8');
   expect(guide).toContain(`\n${names.join(', ')}\n`);

@@ -16,10 +16,7 @@ pub const COMMANDS: &[Spec] = &[
     read("time", 1, Keys::None, Plain, &[Loading, Stale, Fast], time).tips(&[RandomOutput]),
     read("dbsize", 1, Keys::All, Plain, &[Fast, PerNode], dbsize)
         .categories(&[Category::Keyspace]).tips(&[AllShards, AggSum]),
-    // The replicated part of `CONFIG SET`.
-    write("holdfast.config", -3, Keys::All, Plain, &[],
-        |db, argv| db.configure(&argv[1..]).map(|()| Reply::OK))
-        .propagates(Never),
+    write("holdfast.config", -3, Keys::All, Plain, &[], config).propagates(Never),
     write("flushall", -1, Keys::All, PerArgument(20_000), &[PerNode], |db, argv| flush(db, argv, None))
         .propagates(ByHandler).categories(&[Category::Keyspace, Category::Dangerous])
         .tips(&[AllShards, AllSucceeded]),
@@ -46,6 +43,16 @@ fn time(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {
     let ms = db.wall_offset().to_wall(db.reading_ms());
     let parts = [ms / 1000, ms % 1000 * 1000].map(|part| Reply::Bulk(part.to_string().into()));
     Ok(Reply::Array(parts.into()))
+}
+
+/// The replicated part of `CONFIG SET`, or the options of `open()` that a process applies.
+fn config(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    if argv[1] == crate::keyspace::OPTIONS_MARK {
+        db.record_options(&argv[1..])?;
+    } else {
+        db.configure(&argv[1..])?;
+    }
+    Ok(Reply::OK)
 }
 
 fn dbsize(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {

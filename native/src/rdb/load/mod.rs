@@ -19,11 +19,11 @@ pub use build::{Builder, Built, Fidelity};
 use super::event::{Event, KeyHead, Sink};
 use super::format::Magic;
 use super::scripts::origin_of;
-use super::write::{EXACT_FIELD, SETTING_PREFIX, VERSION_FIELD};
+use super::write::{EXACT_FIELD, OPTION_PREFIX, SETTING_PREFIX, VERSION_FIELD};
 use super::{RdbError, UnsupportedKeys};
 use crate::keyspace::{
     DATABASES, Database, Expiry, KeyReceiver, Keyspace, Scope, StagingPlan, StagingTable, Usage,
-    check_settings,
+    check_option, check_settings,
 };
 use crate::script::{Catalog, LibraryLoader, Script};
 use crate::version;
@@ -74,6 +74,8 @@ pub struct Loader {
     libraries: LibraryLoader,
     /// Names and values of changed settings, in turn.
     settings: Vec<Vec<u8>>,
+    /// Names and values of applied options, in turn.
+    options: Vec<Vec<u8>>,
     stats: LoadStats,
     /// File size, if it is known.
     bytes: Option<u64>,
@@ -106,6 +108,7 @@ impl Loader {
             catalog: Catalog::default(),
             libraries: LibraryLoader::default(),
             settings: Vec::new(),
+            options: Vec::new(),
             stats: LoadStats::default(),
             bytes: None,
             declared_keys: 0,
@@ -182,11 +185,12 @@ impl Loader {
     /// Replaces the content of `target`. Returns false, and changes nothing, if the file was incomplete.
     pub fn commit(self, target: &Keyspace) -> bool {
         if self.complete {
-            let settings: Vec<&[u8]> = self.settings.iter().map(Vec::as_slice).collect();
-            if !settings.is_empty() {
+            let [settings, options] =
+                [&self.settings, &self.options].map(|pairs| Vec::from_iter(pairs.iter().map(Vec::as_slice)));
+            if !settings.is_empty() || !options.is_empty() {
                 target
                     .db(Scope::All)
-                    .configure(&settings)
+                    .restore_settings(&settings, &options)
                     .expect("the settings were checked");
             }
             if target.follows_log() {
@@ -230,6 +234,11 @@ impl Loader {
         if let (Some(name), Fidelity::Exact) = (key.strip_prefix(SETTING_PREFIX.as_bytes()), self.fidelity) {
             check_settings(&[name, value]).map_err(|status| status.text())?;
             self.settings.extend([name.to_vec(), value.to_vec()]);
+            return Ok(());
+        }
+        if let (Some(name), Fidelity::Exact) = (key.strip_prefix(OPTION_PREFIX.as_bytes()), self.fidelity) {
+            check_option(name, value).map_err(|status| status.text())?;
+            self.options.extend([name.to_vec(), value.to_vec()]);
             return Ok(());
         }
         if key == VERSION_FIELD && self.merge.is_none() {

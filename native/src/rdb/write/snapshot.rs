@@ -20,7 +20,7 @@
 use super::encode::{EncodeOptions, Encoder, YieldCallback};
 use super::throttle::Throttle;
 use super::worker::{DRAFT_BYTES, Draft, KEPT_BYTES_MAX, Worker};
-use super::{EXACT_FIELD, SETTING_PREFIX, Unwritable, WriteOptions};
+use super::{EXACT_FIELD, OPTION_PREFIX, SETTING_PREFIX, Unwritable, WriteOptions};
 use crate::keyspace::registry::Registered;
 use crate::keyspace::snapshot::{self, KeyspaceSnapshot, Record, Recorder, RemovedSegment, Selection};
 use crate::keyspace::{Database, Keyspace};
@@ -576,9 +576,17 @@ fn head(
     }
     // All shards have the same settings and libraries.
     if let Some(first) = snapshots.first() {
-        for (name, value) in first.settings.iter().filter(|_| options.exact) {
+        let changed = first
+            .settings
+            .iter()
+            .map(|(name, value)| (format!("{SETTING_PREFIX}{name}"), value));
+        let applied = first
+            .options
+            .iter()
+            .map(|(name, value)| (format!("{OPTION_PREFIX}{name}"), value));
+        for (key, value) in changed.chain(applied).filter(|_| options.exact) {
             encoder.out.push(format::AUX);
-            encoder.text(format!("{SETTING_PREFIX}{name}").as_bytes());
+            encoder.text(key.as_bytes());
             encoder.text(value.as_bytes());
         }
         if options.exact && !first.upstream_position.is_empty() {

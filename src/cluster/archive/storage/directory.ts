@@ -4,6 +4,7 @@ import type { Dirent, Stats } from 'node:fs';
 import { link, lstat, opendir, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { logBug, rethrowBug } from '../../../base/bugs.ts';
+import { tagged } from '../../../base/error-tags.ts';
 import { HoldfastError } from '../../../base/errors.ts';
 import { codeOf, isError, messageOf } from '../../../base/kinds.ts';
 import { Headroom } from '../../../disk/log-headroom.ts';
@@ -307,7 +308,7 @@ export class DirectoryStorage implements ObjectStorage {
     const code = codeOf(error) ?? '';
     if (code === 'ENOENT' && (await isMissing(this.#root))) {
       const reason = 'the directory does not exist. Mount its volume, or create it if this is a new archive';
-      return this.#calls.error('ARCHIVE', action, reason, error);
+      return tagged('noArchive', this.#calls.error('ARCHIVE', action, reason, error));
     }
     const isLink = isError(error) && 'syscall' in error && error.syscall === 'link';
     const remedy = isLink && NO_LINKS.includes(code) ? HARD_LINKS : REMEDIES[code];

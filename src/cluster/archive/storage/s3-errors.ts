@@ -68,6 +68,10 @@ export function isMissingObject(error: unknown): boolean {
   return isError(error) && error.name === 'NoSuchKey';
 }
 
+export function isMissingBucket(error: unknown): boolean {
+  return isError(error) && error.name === 'NoSuchBucket';
+}
+
 /** Whether the server may accept the request with newer credentials. */
 export function rejectsCredentials(error: unknown): boolean {
   return [401, 403].includes(statusOf(error) ?? 0) || (isError(error) && error.name.includes('Token'));

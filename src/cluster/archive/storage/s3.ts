@@ -4,6 +4,7 @@ import http from 'node:http';
 import https from 'node:https';
 import type { Readable } from 'node:stream';
 import type * as Sdk from '@aws-sdk/client-s3';
+import { tagged } from '../../../base/error-tags.ts';
 import { HoldfastError, REDACTED } from '../../../base/errors.ts';
 import { messageOf } from '../../../base/kinds.ts';
 import { shortageOf } from '../../../base/shortage.ts';
@@ -15,6 +16,7 @@ import { Listing } from './listing.ts';
 import {
   CHECK_ENDPOINT,
   flattenFields,
+  isMissingBucket,
   isMissingObject,
   reasonOf,
   regionOf,
@@ -247,7 +249,8 @@ class S3Storage implements ObjectStorage {
         const reason = reasonOf(error, (text) => redact(text, secrets));
         const remedy = remedyOf(error, this.#hadCredentials);
         if (remedy === undefined) throw this.#calls.error('IO', action, reason);
-        throw this.#calls.error('ARCHIVE', action, `${reason}. ${remedy}`);
+        const tag = isMissingBucket(error) ? 'noArchive' : undefined;
+        throw tagged(tag, this.#calls.error('ARCHIVE', action, `${reason}. ${remedy}`));
       }
     });
   }

@@ -25,6 +25,7 @@ export const JSON_FORMATS: Readonly<Record<string, Source>> = {
   // The data directory.
   identity: ['disk/identity.ts', 'IdentityRecord'],
   rescue: ['cluster/damage/rescue-file.ts', 'RescueRecord'],
+  knownArchive: ['disk/known-archive.ts', 'KNOWN_ARCHIVE'],
   storeOptions: ['cluster/sharing/option-watch.ts', 'OptionRecord'],
   processOptions: ['cluster/sharing/option-watch.ts', 'Published'],
   // Log entries and snapshots.

@@ -177,7 +177,7 @@ function peersDigests(): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(forms).map(([form, peers]) => [
       form,
-      peersDigestOf(checkOpenOptions({ name: 'a', peers, secret: SECRET })),
+      peersDigestOf(checkOpenOptions({ name: 'a', peers, secret: SECRET, autoHeal: true })),
     ]),
   );
 }

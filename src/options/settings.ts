@@ -1,0 +1,135 @@
+/**
+ * The options that a store remembers, and the rule that decides which of them a process applies (rule D8). Each option
+ * is the value of a *setting*. All values are strings, as in `CONFIG SET`.
+ */
+import type { BackupOptions, CheckedBackupOptions } from './backup.ts';
+import { BACKUP_OPTIONS } from './backup-rows.ts';
+import type { MemoryOptions, NotificationOptions } from './keyspace.ts';
+import { isSet } from './rows.ts';
+
+/** Each setting under the name that the log and the snapshots use, which is Redis's name if it has one. */
+export const SETTINGS = {
+  maxmemory: { option: 'maxMemory', default: '0' },
+  'maxmemory-policy': { option: 'maxMemoryPolicy', default: 'noeviction' },
+  'notify-keyspace-events': { option: 'notifyKeyspaceEvents', default: '' },
+  'backup-archive': { option: 'backup.archive', default: '' },
+  'backup-retention-ms': {
+    option: 'backup.retentionMs',
+    default: String(BACKUP_OPTIONS.retentionMs.default),
+  },
+} as const;
+
+export type SettingName = keyof typeof SETTINGS;
+
+export const SETTING_NAMES = Object.keys(SETTINGS) as SettingName[];
+
+/** A value for each setting. */
+export type Settings = Readonly<Record<SettingName, string>>;
+
+/** What a process or a store knows about the settings. */
+export interface SettingsState {
+  readonly inForce: Settings;
+  /** The option that the store has last applied to each setting. Undefined until a process has recorded its options. */
+  readonly applied: Partial<Settings> | undefined;
+  /** The settings whose value comes from `CONFIG SET`, including those that have no option. */
+  readonly changed: ReadonlyMap<string, string>;
+}
+
+type GivenOptions = MemoryOptions & NotificationOptions & { backup?: BackupOptions | false | undefined };
+
+interface CheckedValues {
+  readonly maxMemory: number | undefined;
+  readonly maxMemoryPolicy: string;
+  readonly notifyKeyspaceEvents: string;
+  readonly backup: CheckedBackupOptions | undefined;
+}
+
+/** Returns the settings that the application has passed a value for. `checked` has the same options with their defaults. */
+export function givenSettingsOf(given: GivenOptions, checked: CheckedValues): Partial<Settings> {
+  const uploads = checked.backup?.readOnly === false ? checked.backup : undefined;
+  const hasRetention = isSet((given.backup || undefined)?.retentionMs);
+  return {
+    ...(isSet(given.maxMemory) && { maxmemory: String(checked.maxMemory ?? 0) }),
+    ...(isSet(given.maxMemoryPolicy) && { 'maxmemory-policy': checked.maxMemoryPolicy }),
+    ...(isSet(given.notifyKeyspaceEvents) && { 'notify-keyspace-events': checked.notifyKeyspaceEvents }),
+    ...(isSet(given.backup) && { 'backup-archive': uploads?.archive ?? '' }),
+    ...(uploads && hasRetention && { 'backup-retention-ms': String(uploads.retentionMs) }),
+  };
+}
+
+/** What decides whether a process may apply an option. */
+export interface Applicant {
+  readonly given: Partial<Settings>;
+  /** Whether the process has found its directory unused, or has bootstrapped the cluster. */
+  readonly mayDelete: boolean;
+  /** The settings whose option has the value with which a release that remembers no options has run the directory. */
+  readonly inherited: readonly SettingName[];
+}
+
+/** The options that a store is about to apply. */
+export interface OptionChange {
+  /** The options to remember. */
+  readonly applied: Partial<Settings>;
+  /** Those that also replace a value from `CONFIG SET`. */
+  readonly overrides: Partial<Settings>;
+}
+
+/** Returns the options that a process applies when it becomes active. */
+export function optionChangeOf(
+  { given, mayDelete, inherited }: Applicant,
+  state: SettingsState,
+): OptionChange {
+  const differing = SETTING_NAMES.filter((name) => name in given && given[name] !== state.applied?.[name]);
+  // An upgrade must not change a setting. So an option that was in force before it is only recorded, and `CONFIG SET` keeps winning.
+  const recorded = differing.filter(
+    (name) => state.applied === undefined || (!(name in state.applied) && inherited.includes(name)),
+  );
+  const changes = differing.filter((name) => !recorded.includes(name));
+  const resumed = recorded.filter((name) => !state.changed.has(name));
+  const before = { ...state.inForce, ...pick(given, resumed) };
+  const pending = mayDelete ? [] : destructiveSettings(before, { ...before, ...pick(given, changes) });
+  const allowed = changes.filter((name) => !pending.includes(name));
+  const overriding = allowed.filter((name) => state.changed.has(name));
+  return { applied: pick(given, [...recorded, ...allowed]), overrides: pick(given, overriding) };
+}
+
+/** Returns the settings whose option in `given` is neither in force, nor was it replaced by `CONFIG SET`. */
+export function pendingSettings(
+  given: Partial<Settings>,
+  { applied, inForce }: SettingsState,
+): SettingName[] {
+  if (applied === undefined) return [];
+  return SETTING_NAMES.filter(
+    (name) => name in given && ![applied[name], inForce[name]].includes(given[name]),
+  );
+}
+
+/** Returns the settings that must keep their value, or the store could delete data that it keeps with `before`. */
+function destructiveSettings(before: Settings, after: Settings): SettingName[] {
+  const hasHistory = before['backup-archive'] !== '';
+  const prunesMore =
+    hasHistory && Number(after['backup-retention-ms']) < Number(before['backup-retention-ms']);
+  return [
+    // Both wait, because a cache whose new limit applied without its policy would refuse writes.
+    ...(evictsMore(before, after) ? (['maxmemory', 'maxmemory-policy'] as const) : []),
+    ...(prunesMore ? (['backup-retention-ms'] as const) : []),
+  ];
+}
+
+function evictsMore(before: Settings, after: Settings): boolean {
+  const [was, is] = [evictionOf(before), evictionOf(after)];
+  return is.aboveBytes < was.aboveBytes || is.lastingKeysAboveBytes < was.lastingKeysAboveBytes;
+}
+
+/** Returns the memory use above which a store evicts any keys, and above which it evicts keys without an expiry. */
+function evictionOf({ maxmemory, 'maxmemory-policy': policy }: Settings) {
+  const limit = Number(maxmemory) || Number.POSITIVE_INFINITY;
+  return {
+    aboveBytes: policy === 'noeviction' ? Number.POSITIVE_INFINITY : limit,
+    lastingKeysAboveBytes: policy.startsWith('allkeys-') ? limit : Number.POSITIVE_INFINITY,
+  };
+}
+
+function pick(values: Partial<Settings>, names: readonly SettingName[]): Partial<Settings> {
+  return Object.fromEntries(names.map((name) => [name, values[name]]));
+}
