@@ -54,7 +54,7 @@ export const BACKUP_OPTIONS = {
     kind: kind.boolean,
     default: false,
     flag: { name: '--backup-must-exist', isSwitch: true },
-    help: 'refuse to start if the archive is empty, so that a mistyped location is noticed',
+    help: 'refuse to start without data if the archive is empty, so that a mistyped location is noticed',
   },
   readOnly: {
     kind: kind.boolean,

@@ -17,9 +17,9 @@ export interface BackupOptions {
   region?: string | undefined;
   /** The time between log uploads. Losing all machines loses up to two intervals of writes (RPO). Default: 10 s. */
   intervalMs?: Duration;
-  /** How far back point-in-time restore is possible. Default: 7 days. */
+  /** How far back point-in-time restore is possible. Default: what the store remembers, at first 7 days. */
   retentionMs?: Duration;
-  /** Refuses to start from an empty archive, which guards against a mistyped prefix. Default: false. */
+  /** Refuses to start a process without data if the archive is empty, which guards against a mistyped prefix. Default: false. */
   mustExist?: boolean;
   /**
    * Restores from the archive, but never writes to it and does not wait for its owner to stop. Useful for staging

@@ -17,6 +17,9 @@ import { isSecretList } from './value-kinds.ts';
 /** Environment variables by name, like `process.env`. */
 type Environment = Readonly<Record<string, string | undefined>>;
 
+/** Whoever misspells a variable for backups wants an archive, so this one is never suggested. */
+const ENDS_BACKUP = 'HOLDFAST_BACKUP';
+
 /** What Kubernetes and Docker set besides the URL of {@link isServiceLink}, such as `HOLDFAST_RESP_SERVICE_HOST=10.0.0.7`. */
 const LINK_DETAIL = /^\w+_(SERVICE_HOST=|SERVICE_PORT|PORT_\d+_|ENV_|NAME=\/)/;
 
@@ -79,6 +82,7 @@ export function checkSpelling(env: Environment): void {
   const known = FLAGS.flatMap(({ variable, secretVariable }) =>
     [variable ?? [], secretVariable ?? []].flat(),
   );
+  const suggested = known.filter((variable) => variable !== ENDS_BACKUP);
   for (const [name, text] of Object.entries(env)) {
     if (text === undefined || known.includes(name) || isServiceLink(name, text)) continue;
     if (LINK_DETAIL.test(`${name}=${text}`)) continue;
@@ -92,7 +96,7 @@ export function checkSpelling(env: Environment): void {
       throw new TypeError(
         `the name of the variable ${visible(name)} ${flaw}; remove that from the file that sets it`,
       );
-    const similar = known.find((variable) => isTypo(name, variable) || variable === `${name}_MS`);
+    const similar = suggested.find((variable) => isTypo(name, variable) || variable === `${name}_MS`);
     const meant = similar ?? variablesOfOptionIn(name).join(' or ');
     if (meant !== '') throw new TypeError(`unknown variable ${name}; rename it to ${meant}, or remove it`);
   }
@@ -105,7 +109,7 @@ function variablesOfOptionIn(name: string): string[] {
   // The documentation speaks of the archive and the directory, so users try these words for `backup` and `dir`.
   const given = `${name}_`.replace(/_(ARCHIVES?|BACKUPS)_/, '_BACKUP_').replace('_DIRECTORY_', '_DIR_');
   const prefixOf = (option: string) => variableOf(`${option.split('.')[0]}-`.replaceAll(/[A-Z]/g, '-$&'));
-  return FLAGS.flatMap(({ option, variable = [] }) => (given.startsWith(prefixOf(option)) ? variable : []));
+  return FLAGS.flatMap(({ option, variable = [] }) => (given.startsWith(prefixOf(option)) && variable !== ENDS_BACKUP ? variable : []));
 }
 
 /** Whether one character is missing, added or replaced in `given`, or two neighbours are swapped. */
@@ -155,9 +159,19 @@ export function optionsWithSecrets(
     const noun = flag.option.slice(flag.option.lastIndexOf('.') + 1);
     values.set(flag, readSecret(given.get(flag) as string | undefined, env, flag.secretVariable, noun));
   }
-  const options = optionsOf(values, defaults);
+  const options = optionsOf(withoutEndedBackup(values), defaults);
   refuseEmptyLocations(options, env, defaults);
   return options;
+}
+
+/** `--backup false` overrules the other `--backup-*` values of an image or a manifest, but not an archive. */
+function withoutEndedBackup(values: ReadonlyMap<Flag, unknown>): Iterable<readonly [Flag, unknown]> {
+  const all = [...values];
+  const givenFor = (path: string) => all.find(([{ option }]) => option === path)?.[1];
+  if (givenFor('backup') !== false) return all;
+  if (givenFor('backup.archive'))
+    throw new TypeError('HOLDFAST_BACKUP (--backup) is false, but an archive is set too; remove one of them');
+  return all.filter(([{ option }]) => !option.startsWith('backup.'));
 }
 
 /**

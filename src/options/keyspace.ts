@@ -9,7 +9,7 @@ import type { OPTIONS } from './table.ts';
 /** The default of `maxmemory-samples` in Redis. */
 const EVICTION_SAMPLES = 5;
 
-/** Limits the memory of keys and values. */
+/** Limits the memory of keys and values. A store with a log remembers these options, so the defaults are those of a new one. */
 export interface MemoryOptions {
   /**
    * Memory limit, in bytes or as a string such as `'512mb'`. {@link maxMemoryPolicy} applies once
@@ -46,7 +46,7 @@ export interface MemoryOptions {
   maxMemoryPolicy?: MaxMemoryPolicy | undefined;
 }
 
-/** Enables keyspace notifications. */
+/** Enables keyspace notifications. A store with a log remembers this option, so the default is that of a new one. */
 export interface NotificationOptions {
   /**
    * Which events to publish on `__keyspace@0__:KEY` (`K`) and `__keyevent@0__:EVENT` (`E`). `'KEA'` selects all common

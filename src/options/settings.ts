@@ -26,6 +26,9 @@ export const SETTING_NAMES = Object.keys(SETTINGS) as SettingName[];
 /** A value for each setting. */
 export type Settings = Readonly<Record<SettingName, string>>;
 
+/** The settings of a store without options. */
+export const DEFAULTS = Object.fromEntries(SETTING_NAMES.map((name) => [name, SETTINGS[name].default])) as Settings;
+
 /** What a process or a store knows about the settings. */
 export interface SettingsState {
   readonly inForce: Settings;
@@ -52,7 +55,8 @@ export function givenSettingsOf(given: GivenOptions, checked: CheckedValues): Pa
     ...(isSet(given.maxMemory) && { maxmemory: String(checked.maxMemory ?? 0) }),
     ...(isSet(given.maxMemoryPolicy) && { 'maxmemory-policy': checked.maxMemoryPolicy }),
     ...(isSet(given.notifyKeyspaceEvents) && { 'notify-keyspace-events': checked.notifyKeyspaceEvents }),
-    ...(isSet(given.backup) && { 'backup-archive': uploads?.archive ?? '' }),
+    // `backup.readOnly` says nothing about the store's own backups.
+    ...((uploads || given.backup === false) && { 'backup-archive': uploads?.archive ?? '' }),
     ...(uploads && hasRetention && { 'backup-retention-ms': String(uploads.retentionMs) }),
   };
 }
@@ -60,8 +64,11 @@ export function givenSettingsOf(given: GivenOptions, checked: CheckedValues): Pa
 /** What decides whether a process may apply an option. */
 export interface Applicant {
   readonly given: Partial<Settings>;
-  /** Whether the process has found its directory unused, or has bootstrapped the cluster. */
-  readonly mayDelete: boolean;
+  /**
+   * `first`: the process has found its directory unused, or has bootstrapped the cluster. `active`: any other process with
+   * the lock. `standby`: `given` has only the options that the active process omits.
+   */
+  readonly role: 'first' | 'active' | 'standby';
   /** The settings whose option has the value with which a release that remembers no options has run the directory. */
   readonly inherited: readonly SettingName[];
 }
@@ -74,22 +81,21 @@ export interface OptionChange {
   readonly overrides: Partial<Settings>;
 }
 
-/** Returns the options that a process applies when it becomes active. */
-export function optionChangeOf(
-  { given, mayDelete, inherited }: Applicant,
-  state: SettingsState,
-): OptionChange {
-  const differing = SETTING_NAMES.filter((name) => name in given && given[name] !== state.applied?.[name]);
+/** Returns the options that a process applies. */
+export function optionChangeOf({ given, role, inherited }: Applicant, state: SettingsState): OptionChange {
+  const { applied = {}, changed } = state;
+  const differing = SETTING_NAMES.filter((name) => name in given && given[name] !== applied[name]);
   // An upgrade must not change a setting. So an option that was in force before it is only recorded, and `CONFIG SET` keeps winning.
-  const recorded = differing.filter(
-    (name) => state.applied === undefined || (!(name in state.applied) && inherited.includes(name)),
-  );
+  const isFirstRecord = state.applied === undefined && role !== 'standby';
+  const recorded = differing.filter((name) => isFirstRecord || (!(name in applied) && inherited.includes(name)));
   const changes = differing.filter((name) => !recorded.includes(name));
-  const resumed = recorded.filter((name) => !state.changed.has(name));
-  const before = { ...state.inForce, ...pick(given, resumed) };
-  const pending = mayDelete ? [] : destructiveSettings(before, { ...before, ...pick(given, changes) });
+  const resumed = recorded.filter((name) => !changed.has(name));
+  // Without a record, a standby's keyspace has its own options, but the active process that omits them runs with the defaults.
+  const inForce = state.applied ? state.inForce : { ...DEFAULTS, ...Object.fromEntries(changed) };
+  const before = { ...inForce, ...pick(given, resumed) };
+  const pending = withheldSettings(role, before, { ...before, ...pick(given, changes) });
   const allowed = changes.filter((name) => !pending.includes(name));
-  const overriding = allowed.filter((name) => state.changed.has(name));
+  const overriding = allowed.filter((name) => changed.has(name));
   return { applied: pick(given, [...recorded, ...allowed]), overrides: pick(given, overriding) };
 }
 
@@ -99,19 +105,26 @@ export function pendingSettings(
   { applied, inForce }: SettingsState,
 ): SettingName[] {
   if (applied === undefined) return [];
-  return SETTING_NAMES.filter(
-    (name) => name in given && ![applied[name], inForce[name]].includes(given[name]),
-  );
+  const isInForce = (name: SettingName) => comparable(name, given[name]) === comparable(name, inForce[name]);
+  return SETTING_NAMES.filter((name) => name in given && given[name] !== applied[name] && !isInForce(name));
+}
+
+/** The letters of notifications can have any order, and `A` stands for ten of them. */
+function comparable(name: SettingName, value = ''): string {
+  if (name !== 'notify-keyspace-events') return value;
+  return [...new Set(value.replaceAll('A', 'g$lshzxetd'))].sort().join('');
 }
 
 /** Returns the settings that must keep their value, or the store could delete data that it keeps with `before`. */
-function destructiveSettings(before: Settings, after: Settings): SettingName[] {
+function withheldSettings(role: Applicant['role'], before: Settings, after: Settings): SettingName[] {
+  if (role === 'first') return [];
   const hasHistory = before['backup-archive'] !== '';
-  const prunesMore =
-    hasHistory && Number(after['backup-retention-ms']) < Number(before['backup-retention-ms']);
+  const prunesMore = hasHistory && Number(after['backup-retention-ms']) < Number(before['backup-retention-ms']);
+  // A script must not make the application beside it refuse writes.
+  const addsLimit = role === 'standby' && before.maxmemory === '0' && after.maxmemory !== '0';
   return [
     // Both wait, because a cache whose new limit applied without its policy would refuse writes.
-    ...(evictsMore(before, after) ? (['maxmemory', 'maxmemory-policy'] as const) : []),
+    ...(addsLimit || evictsMore(before, after) ? (['maxmemory', 'maxmemory-policy'] as const) : []),
     ...(prunesMore ? (['backup-retention-ms'] as const) : []),
   ];
 }
@@ -130,6 +143,7 @@ function evictionOf({ maxmemory, 'maxmemory-policy': policy }: Settings) {
   };
 }
 
-function pick(values: Partial<Settings>, names: readonly SettingName[]): Partial<Settings> {
+/** Returns those of `values` that have these names. */
+export function pick(values: Partial<Settings>, names: readonly SettingName[]): Partial<Settings> {
   return Object.fromEntries(names.map((name) => [name, values[name]]));
 }

@@ -140,9 +140,10 @@ export interface StoreEvents {
    */
   directoryFailed: [{ readonly code: string; readonly message: string }];
   /**
-   * Processes sharing a directory disagree on store-wide `options` such as `backup`, `maxMemory` or `resp`. The active
+   * Processes sharing a directory disagree on store-wide `options` such as `backup` or `resp`. The active
    * process's values apply. Emitted in both processes, when a standby with different values is promoted, and when a
-   * restart drops an option or changes one in a way that can lose data. If there is no listener or `logger`, this
+   * restart drops an option or changes one in a way that can lose data. Also emitted if the store does not apply an option
+   * such as `maxMemory`, because it could delete data. If there is no listener or `logger`, this
    * becomes a `HOLDFAST_OPTIONS_DIFFER` process warning.
    */
   optionsDiffer: [{ readonly options: readonly string[]; readonly message: string }];

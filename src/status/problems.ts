@@ -264,10 +264,8 @@ export const PROBLEMS = {
     *find(facts) {
       for (const { name, pendingOptions } of ownAndOthers(facts)) {
         if (pendingOptions === undefined) continue;
-        yield [
-          `The store does not use the ${Object.keys(pendingOptions.values).join(' and ')} that ${name} was started with`,
-          `The option could delete data, or another process has chosen the present value. To apply it, ${pendingOptions.remedy}.`,
-        ];
+        const [what, remedy] = pendingOptionsText(name, pendingOptions);
+        yield [capitalized(what), `${remedy}.`];
       }
     },
   },
@@ -295,12 +293,6 @@ export const PROBLEMS = {
         const failing = statuses.filter(({ backup }) => backup?.error?.message === message);
         yield [`Uploads to the archive are failing on ${namesOf(failing)}`, message];
       }
-    },
-  },
-  BackupMissing: {
-    severity: 'warning',
-    page: 'docs/reference/deployment.md#remembered-settings',
-    *find(facts) {
       for (const { name, unusedArchive } of ownAndOthers(facts))
         if (unusedArchive !== undefined)
           yield [`${name} uploads no backups`, `${capitalized(missingBackupText(unusedArchive))}.`];
@@ -350,6 +342,17 @@ export function problemsOf(facts: Facts): Problem[] {
     const { severity, find }: ProblemKind = PROBLEMS[name];
     return [...find(facts)].map(([title, detail]) => ({ name, severity, title, detail, page: pageOf(name) }));
   });
+}
+
+/** Returns what is pending in the process of peer `name`, and what to do about it. */
+export function pendingOptionsText(
+  name: string,
+  { values, remedy }: NonNullable<StoreStatus['pendingOptions']>,
+): [what: string, remedy: string] {
+  return [
+    `the store does not use the ${Object.keys(values).join(' and ')} that ${name} was started with`,
+    `The option could delete data, or another process has chosen the present value. To apply it, ${remedy}`,
+  ];
 }
 
 /** Explains why a store with this remembered archive has no backups now. */

@@ -4,13 +4,12 @@ import { checkOpenOptions, type OpenOptions } from '../../dist/options/open.js';
 import {
   type Applicant,
   optionChangeOf,
-  SETTING_NAMES,
-  SETTINGS,
+  DEFAULTS,
+  pendingSettings,
   type Settings,
   type SettingsState,
 } from '../../dist/options/settings.js';
 
-const DEFAULTS = Object.fromEntries(SETTING_NAMES.map((name) => [name, SETTINGS[name].default])) as Settings;
 const settingsOf = (options: OpenOptions) => checkOpenOptions({ dir: '/data', ...options }).givenSettings;
 
 /** Returns a store that has applied `options`, and then `CONFIG SET` with `changed`. */
@@ -24,7 +23,7 @@ function storeWith(options: OpenOptions | undefined, changed: Partial<Settings> 
 }
 
 const changeOf = (state: SettingsState, options: OpenOptions, more: Partial<Applicant> = {}) =>
-  optionChangeOf({ given: settingsOf(options), mayDelete: false, inherited: [], ...more }, state);
+  optionChangeOf({ given: settingsOf(options), role: 'active', inherited: [], ...more }, state);
 
 const cache = { maxMemory: 1_000, maxMemoryPolicy: 'allkeys-lru' } as const;
 const backup = (retentionMs?: number) => ({
@@ -60,14 +59,14 @@ test.each<[string, before: OpenOptions, after: OpenOptions, isSafe: boolean]>([
     ([name, value]) => value !== Reflect.get(state.applied ?? {}, name),
   );
   expect(differing).not.toEqual([]);
-  expect(changeOf(state, after, { mayDelete: true }).applied).toEqual(Object.fromEntries(differing));
+  expect(changeOf(state, after, { role: 'first' }).applied).toEqual(Object.fromEntries(differing));
   expect(changeOf(state, after).applied).toEqual(isSafe ? Object.fromEntries(differing) : {});
 });
 
 test('CONFIG SET lasts until the option changes, and an explicit default is a value', () => {
   const state = storeWith({ maxMemory: 5 }, { maxmemory: '7', 'maxmemory-policy': 'allkeys-lru' });
   for (const options of [{}, { maxMemory: 5 }])
-    expect(changeOf(state, options, { mayDelete: true })).toEqual({ applied: {}, overrides: {} });
+    expect(changeOf(state, options, { role: 'first' })).toEqual({ applied: {}, overrides: {} });
   const values = { 'maxmemory-policy': 'noeviction' };
   expect(changeOf(state, { maxMemoryPolicy: 'noeviction' })).toEqual({ applied: values, overrides: values });
 });
@@ -78,4 +77,18 @@ test('an upgrade only records the options, even if a process without them has st
   expect(changeOf(storeWith(undefined, changed), cache)).toEqual(recorded);
   const inherited = ['maxmemory', 'maxmemory-policy'] as const;
   expect(changeOf(storeWith({}, changed), cache, { inherited })).toEqual(recorded);
+});
+
+test('a standby never adds a limit, also before the first record', () => {
+  for (const state of [storeWith({}), { ...storeWith(cache), applied: undefined }]) {
+    const options = { ...cache, maxMemoryPolicy: 'noeviction', notifyKeyspaceEvents: 'Ex' } as const;
+    expect(changeOf(state, options, { role: 'standby' }).applied).toEqual({ 'notify-keyspace-events': 'Ex' });
+  }
+});
+
+test('letters in another order are not pending, and a read-only archive is no setting', () => {
+  const state = storeWith({}, { 'notify-keyspace-events': 'AKE' });
+  expect(pendingSettings(settingsOf({ notifyKeyspaceEvents: 'KEAx' }), state)).toEqual([]);
+  expect(pendingSettings(settingsOf({ notifyKeyspaceEvents: 'KEx' }), state)).toEqual(['notify-keyspace-events']);
+  expect(settingsOf({ backup: { archive: '/archive', readOnly: true, retentionMs: 1_000 } })).toEqual({});
 });

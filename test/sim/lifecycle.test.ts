@@ -52,7 +52,7 @@ describe('a simulated peer', UNTIMED, () => {
 
   it('hands the lock to a standby that sets more options, and gets it back when that is killed', async () => {
     const { world, sharing, member, active, until, addStandby } = await opened();
-    sharing.drawOptions = () => ({ notifyKeyspaceEvents: { digest: 'E' } });
+    sharing.drawOptions = () => ({ zone: { digest: 'E' } });
     const standby = await addStandby();
     await until(() => stateOf(standby).isIn('active'));
     await world.run(world.scheduler.now + 6_000);

@@ -2,6 +2,7 @@ import { EventEmitter } from 'node:events';
 import { deferred } from '../../src/base/wait.ts';
 import type { ShardClient } from '../../src/cluster/app/client.ts';
 import { nextAttempt, type OpenAttempt } from '../../src/cluster/app/open-attempt.ts';
+import { givenSettingsOf } from '../../src/options/settings.ts';
 import { PeerEngine } from '../../src/cluster/app/peer-engine.ts';
 import type { Clock } from '../../src/cluster/clock.ts';
 import { LOST_CODES } from '../../src/cluster/damage/repair.ts';
@@ -36,6 +37,7 @@ type Phase = (typeof PHASES)[number];
 export const TIMEOUT_MS = 10_000;
 
 /** A store with a logger prints no warnings. */
+const NO_LIMIT = { maxMemory: undefined, maxMemoryPolicy: 'noeviction', notifyKeyspaceEvents: '' } as const;
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 
 /** `abandoned`: `open()` would start again with a new peer. `ended`: the store has faulted or begun to close. */
@@ -491,6 +493,7 @@ export class Process {
       rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
       fsync: swarm.fsync ?? 'always',
       backup: archive?.options,
+      givenSettings: givenSettingsOf({ backup: archive?.options }, { ...NO_LIMIT, backup: archive?.options }),
       storeOptions: sharing?.drawOptions() ?? {},
     };
   }

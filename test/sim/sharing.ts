@@ -140,7 +140,7 @@ export class Sharing {
 
   /** Returns the store-wide options of a new process. The one that sets more of them is handed the lock (rule I7). */
   drawOptions(): StoreOptions {
-    return this.#disturbs(0.2) ? { notifyKeyspaceEvents: { digest: 'E' } } : {};
+    return this.#disturbs(0.2) ? { zone: { digest: 'E' } } : {};
   }
 
   /**

@@ -195,7 +195,7 @@ export class DirectoryRestore {
     if (count <= 0) return;
     this.outcome.evicted = count;
     this.outcome.notes.push(
-      `The store evicted ${counted(count, 'key')} meanwhile. To keep all keys of the file, raise maxMemory, and repeat with --on-conflict skip.`,
+      `The store evicted ${counted(count, 'key')} meanwhile. To keep all keys of the file, start the application with a higher maxMemory, and repeat with --on-conflict skip.`,
     );
   }
 }

@@ -1,21 +1,23 @@
-/** Applies a process's options to the settings of its store, when it opens as a member or is promoted (rule D8). */
+/** Applies a process's options to the settings of its store (rule D8). */
 
 import { rethrowBug } from '../../base/bugs.ts';
 import { HoldfastError } from '../../base/errors.ts';
 import { forgetArchive } from '../../disk/known-archive.ts';
-import { settingsStateOf } from '../../engine/settings.ts';
+import { pendingOptionsOf, settingsStateOf } from '../../engine/settings.ts';
 import type { CheckedOptions } from '../../options/open.ts';
 import {
+  type Applicant,
   type OptionChange,
   optionChangeOf,
+  pick,
   SETTING_NAMES,
   SETTINGS,
   type SettingName,
   type Settings,
   type SettingsState,
 } from '../../options/settings.ts';
-import { missingBackupText } from '../../status/problems.ts';
-import { decodeText } from './client.ts';
+import { missingBackupText, pendingOptionsText } from '../../status/problems.ts';
+import { decodeText, type ShardClient } from './client.ts';
 import { afterAllShards } from './executor.ts';
 import type { Peer } from './peer.ts';
 import type { Reporter } from './reporter.ts';
@@ -41,6 +43,10 @@ export interface OptionChangesDeps {
 export class OptionChanges {
   readonly #deps: OptionChangesDeps;
   #cancelRetry: (() => void) | undefined;
+  /** The settings that this process was responsible for at its last attempt. */
+  #attempted: string | undefined;
+  /** What the shards have logged of an unfinished change. Sending that again would undo a `CONFIG SET`. */
+  readonly #logged = new Map<ShardClient, string>();
 
   constructor(deps: OptionChangesDeps) {
     this.#deps = deps;
@@ -50,9 +56,11 @@ export class OptionChanges {
   async apply(): Promise<void> {
     const { options, peer } = this.#deps;
     this.stop();
-    if (options.peerKind !== 'member' || options.isVisitor) return;
-    if (peer.isStandby || !peer.state.isIn('open')) return;
-    await this.#attempt()
+    if (options.peerKind !== 'member' || options.isVisitor || !peer.state.isIn('open')) return;
+    const applicant = this.#applicant();
+    this.#attempted = Object.keys(applicant.given).join();
+    if (peer.isStandby && this.#attempted === '') return;
+    await this.#attempt(applicant)
       .catch((error) => {
         rethrowBug(error);
         this.stop();
@@ -62,26 +70,43 @@ export class OptionChanges {
       .catch((bug) => peer.fail(bug));
   }
 
+  /** Called regularly. A standby applies its options when a process without them has become active. */
+  followActive(): void {
+    if (this.#attempted === undefined || !this.#deps.peer.state.isIn('standby')) return;
+    if (this.#attempted !== Object.keys(this.#applicant().given).join()) void this.apply();
+  }
+
   stop(): void {
     this.#cancelRetry?.();
     this.#cancelRetry = undefined;
   }
 
-  async #attempt(): Promise<void> {
+  #applicant(): Applicant {
     const { options, peer } = this.#deps;
-    const { givenSettings: given } = options;
+    const { givenSettings } = options;
+    const watch = peer.directory?.options;
+    const inherited = SETTING_NAMES.filter((name) => watch?.wasInForce(SETTINGS[name].option));
+    if (!peer.isStandby) return { given: givenSettings, inherited, role: peer.hasFoundStoreUnused ? 'first' : 'active' };
+    // A queue worker that opens just `{ dir }` can keep the lock through any number of the application's deploys.
+    const isLeft = (name: SettingName) => name in givenSettings && watch?.isOmittedByActive(SETTINGS[name].option);
+    return { given: pick(givenSettings, SETTING_NAMES.filter(isLeft)), inherited, role: 'standby' };
+  }
+
+  async #attempt(applicant: Applicant): Promise<void> {
+    const { options, peer } = this.#deps;
     // A standby may not have applied the last writes of the process that it replaces.
-    if (!peer.hasFoundStoreUnused) await peer.link.mailbox.clients[0]?.barrier();
+    if (applicant.role !== 'first') await peer.link.mailbox.clients[0]?.barrier();
     if (!peer.state.isIn('open')) return;
     const state = this.#stateOf(0);
-    const inherited = SETTING_NAMES.filter((name) =>
-      peer.directory?.options.wasInForce(SETTINGS[name].option),
-    );
-    const change = optionChangeOf({ given, mayDelete: peer.hasFoundStoreUnused, inherited }, state);
+    const change = optionChangeOf(applicant, state);
     const applied = { ...state.applied, ...change.applied };
-    await this.#send(change, applied);
-    if (given['backup-archive'] === '' && options.dir !== undefined) this.#forgetArchive(options.dir);
-    this.#reportUnusedArchive(applied['backup-archive'] ?? '');
+    const isIdle = applicant.role === 'standby' && Object.keys(change.applied).length === 0;
+    if (!isIdle) await this.#send(change, applied);
+    // After `close()` or a fault, another process may have the directory (rule I8).
+    if (!peer.state.isIn('open')) return;
+    if (applicant.given['backup-archive'] === '' && options.dir && peer.directory?.isLocked && !forgetArchive(options.dir))
+      throw new HoldfastError('IO', `cannot record in ${options.dir} that its backups have ended`);
+    this.#report(applicant, { ...state, applied });
   }
 
   #stateOf(shard: number): SettingsState {
@@ -105,25 +130,29 @@ export class OptionChanges {
     const repairs = Object.fromEntries(differing.map((name) => [name, valueIn(applied, name)]));
     const ofOthers = requestsOf({ ...change, applied: { ...applied, ...repairs } });
     const [first, ...others] = peer.link.mailbox.clients;
-    await afterAllShards(others.map((client) => client.transaction(ofOthers, decodeText)));
+    await afterAllShards(others.map((client) => this.#logOnce(client, ofOthers)));
     await first?.transaction(requestsOf(change), decodeText);
+    this.#logged.clear();
   }
 
-  #forgetArchive(dir: string): void {
-    // After `close()` or a fault, another process may have the directory (rule I8).
-    const { state, directory } = this.#deps.peer;
-    if (!state.isIn('open') || !directory?.isLocked || forgetArchive(dir)) return;
-    throw new HoldfastError('IO', `cannot record in ${dir} that its backups have ended`);
+  async #logOnce(client: ShardClient, requests: string[][]): Promise<void> {
+    const text = JSON.stringify(requests);
+    if (this.#logged.get(client) === text) return;
+    await client.transaction(requests, decodeText);
+    this.#logged.set(client, text);
   }
 
-  /** Reports a remembered archive that gets no writes from this process. It may be running on a copy of the directory. */
-  #reportUnusedArchive(archive: string): void {
+  /** Warns of pending options, and of a remembered archive that this process must not open, because it may be a copy. */
+  #report({ given, role }: Applicant, state: SettingsState): void {
     const { options, reporter } = this.#deps;
-    if (archive === '' || 'backup-archive' in options.givenSettings) return;
-    reporter.warn('backupFailed', 'HOLDFAST_BACKUP_FAILED', {
-      code: 'ARCHIVE',
-      message: missingBackupText(archive),
-    });
+    const pending = pendingOptionsOf(state, given, options.dir);
+    if (pending !== undefined) {
+      const message = pendingOptionsText(options.self.name, pending).join('. ');
+      reporter.warn('optionsDiffer', 'HOLDFAST_OPTIONS_DIFFER', { options: Object.keys(pending.values), message });
+    }
+    const archive = state.applied?.['backup-archive'];
+    if (!archive || role === 'standby' || options.backup !== undefined) return;
+    reporter.warn('backupFailed', 'HOLDFAST_BACKUP_FAILED', { code: 'ARCHIVE', message: missingBackupText(archive) });
   }
 }
 

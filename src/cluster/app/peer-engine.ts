@@ -2,7 +2,7 @@ import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { logBug } from '../../base/bugs.ts';
 import { HoldfastError, storeClosed } from '../../base/errors.ts';
-import { untilAborted } from '../../base/wait.ts';
+import { within } from '../../base/wait.ts';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.ts';
 import type { Executor } from '../../commands/executor.ts';
 import type { Bulk } from '../../commands/variants.ts';
@@ -45,6 +45,9 @@ import { Peer } from './peer.ts';
 import { processPeerPlatform } from './platform.ts';
 import { QuorumWatch } from './quorum-watch.ts';
 import { Reporter } from './reporter.ts';
+
+/** With `copies`: how long `open()` waits until all shards have logged its options. */
+const PARTIAL_SETTINGS_MS = 2_000;
 
 /** The engine of a store with a Raft log. `PartialModeEngine` extends it for partial replication (the `copies` option). */
 export class PeerEngine implements Engine, Cluster {
@@ -107,6 +110,7 @@ export class PeerEngine implements Engine, Cluster {
           message: `${text}. A restore would miss them`,
         });
       },
+      onOptionsCompared: () => this.#optionChanges.followActive(),
       onDamageLeft: (damage) => this.#warnOfDamage(damage),
       onAbandoned: (reason) => this.opening.abandon(reason),
       onFault: (error, isMoved) => {
@@ -227,7 +231,10 @@ export class PeerEngine implements Engine, Cluster {
 
   async start(): Promise<void> {
     await this.opening.start();
-    await untilAborted(this.#optionChanges.apply(), this.options.signal);
+    // With `copies`, a store opens although some shards have no leader.
+    const { copies, timeoutMs, signal } = this.options;
+    const waitMs = copies === undefined ? timeoutMs : Math.min(timeoutMs, PARTIAL_SETTINGS_MS);
+    await within(this.#optionChanges.apply(), waitMs, { signal, clock: this.peer.clock });
   }
 
   get work(): Work | undefined {

@@ -61,6 +61,8 @@ export interface PeerDeps extends ClosingListener {
   /** See `OpenAttempt.keepsStaleKeys`. */
   readonly keepsStaleKeys?: boolean | undefined;
   readonly onEvent: (event: WorkerEvent) => void;
+  /** Called after this process has read the options of the directory's other processes. */
+  readonly onOptionsCompared: () => void;
   /** Called if `close()` leaves a damaged file in the directory. */
   readonly onDamageLeft: (damage: string) => void;
   /** Restarts `open()`: another process has held the directory lock, so this attempt's view of the files is stale. */
@@ -123,7 +125,7 @@ export class Peer {
     return this.peers.filter(({ isMember }) => isMember).length <= 1;
   }
 
-  /** Whether this process may apply options that delete data, because no running process has chosen others (rule D8). */
+  /** Whether this process has found its directory unused, or has bootstrapped the cluster. Its options may then delete data (rule D8). */
   get hasFoundStoreUnused(): boolean {
     return this.#hasEnteredAlone && this.#hasStartedMember;
   }
@@ -315,6 +317,7 @@ export class Peer {
     }
     try {
       directory.compareOptions();
+      this.#deps.onOptionsCompared();
       this.#handOverIfDue(directory);
       return true;
     } catch (error) {

@@ -129,7 +129,6 @@ export async function completeTips(
   const tips = await Promise.all(histories.map((history) => completeTip(history, timeline.number, manifest)));
   for (const history of histories) {
     const tip = tips[history.shard];
-    await history.refuseEarlierWrites(timeline.number, tip);
     if (tip === undefined) throw await incomplete(objects, history, timeline);
     points.push(tip);
   }
@@ -148,7 +147,9 @@ export async function completeTip(
   const tip = await history.tip(timeline);
   const { archived, due } = manifest?.shards[history.shard] ?? {};
   const reaches = tip !== undefined && compareEntryIds(tip.end, newestEntryId(archived, due)) >= 0;
-  return reaches && (await history.stepsTo(tip)) !== undefined ? tip : undefined;
+  const complete = reaches && (await history.stepsTo(tip)) !== undefined ? tip : undefined;
+  await history.refuseEarlierWrites(timeline, complete);
+  return complete;
 }
 
 /**

@@ -34,16 +34,16 @@ export interface AdmissionDeps {
   readonly ownership: Ownership;
   readonly bootstrapped: Bootstrapped;
   readonly shards: readonly UploadedShard[];
-  /** Whether `open()` is still pending. A promotion must not fail because of `backup.mustExist`. */
+  /** False in a promotion, when this process already has the data. */
   readonly isStarting: boolean;
 }
 
 /**
  * The outcome of an {@link Admission}. `lost`: this cluster was bootstrapped from the archive, but another cluster
- * claimed the archive first. `absent`: there is no archive, despite `backup.mustExist`. Otherwise the archive has
- * continued without this store.
+ * claimed the archive first. `absent`: there is no archive, despite `backup.mustExist`. `rewound`: this process
+ * was about to join a cluster whose data was rewound. Otherwise the archive has continued without this store.
  */
-export type Decision = 'serve' | 'lost' | 'absent' | Continued;
+export type Decision = 'serve' | 'lost' | 'absent' | 'rewound' | Continued;
 
 /** Decides at startup whether the shards may run, or another store has superseded their data in the archive. */
 export class Admission {
@@ -76,13 +76,13 @@ export class Admission {
    */
   decide(): Decision | undefined {
     const { shards, bootstrapped, clock, options, ownership, isStarting } = this.#deps;
-    const isNew = isStarting && !bootstrapped.restarted;
-    const mustExist = isStarting && options.mustExist;
-    // The other peers cannot tell that this process's own location is mistyped. If it joined, a rollout would go on.
-    if (mustExist && ownership.isAbsent && ownership.failure !== undefined) return 'absent';
-    if ((isNew || mustExist) && ownership.verdict === undefined && !this.#isUnreachable) return undefined;
-    // A process that joined a rewound cluster would carry the discarded data past the restart of all its peers.
-    if (isNew && !this.#isUnclaimed && ownership.isRewound) return 'successor';
+    if (isStarting && !bootstrapped.restarted) {
+      // The other peers cannot tell that this process's own location is mistyped. If it joined, a rollout would go on.
+      if (options.mustExist && ownership.isAbsent && ownership.failure !== undefined) return 'absent';
+      if (ownership.verdict === undefined && !this.#isUnreachable) return undefined;
+      // A process that joined a rewound cluster would carry the discarded data past the restart of all its peers.
+      if (!this.#isUnclaimed && ownership.isRewound) return 'rewound';
+    }
     // A leader has already passed this check, and a member that hears one is part of a working cluster.
     if (shards.some(({ shard, reports }) => reports.get(shard) !== undefined)) return 'serve';
     const decision = this.#isUnclaimed
@@ -154,6 +154,8 @@ export class Admission {
     const { state, failure } = ownership;
     if (decision === 'absent')
       return `${failure?.message}. This process does not start, because of backup.mustExist`;
+    if (decision === 'rewound')
+      return `${options.archive} was rewound, but the peers with the discarded data are still running. Stop them all, and start this process again`;
     if (decision === 'lost' || state?.newest === undefined)
       return `another cluster has just started using ${options.archive}, so this one has accepted no write. Start it again with an empty directory, and it will wait for that cluster`;
     const { archiveId, newest } = state;

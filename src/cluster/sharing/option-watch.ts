@@ -151,6 +151,11 @@ export class OptionWatch {
     return !isCompared(name) && digest !== undefined && digest === this.#inForce[name]?.digest;
   }
 
+  /** Whether `name` is an option that the store remembers, and that the process with the lock does not set (rule D8). */
+  isOmittedByActive(name: string): boolean {
+    return !isCompared(name) && this.#active !== undefined && !(name in this.#active.options);
+  }
+
   /** Returns the line that this process writes to the lock file while it has the lock. */
   lockFileText(): string {
     return this.#presence.isVisitor ? '' : JSON.stringify(this.#own);

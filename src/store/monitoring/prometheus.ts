@@ -95,7 +95,8 @@ function addStore(store: StoreMetrics, add: Add): void {
     'Backup lag: acknowledged writes older than this are in the archive.',
     seconds(backup && (backup.lagMs ?? store.uptimeMs)),
   );
-  add('backup_failing', 'Whether uploads to the archive are failing.', backup && backup.error !== undefined);
+  const isFailing = cluster?.unusedArchive !== undefined || (backup && backup.error !== undefined);
+  add('backup_failing', 'Whether uploads to the archive are failing.', isFailing);
   for (const { expiresAtMs, option, path } of store.certificates)
     add('certificate_expiry_timestamp_seconds', 'Expiry time of a TLS certificate.', seconds(expiresAtMs), {
       option,

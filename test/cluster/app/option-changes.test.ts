@@ -61,15 +61,17 @@ test.each([1, 3])('changed options replace an earlier CONFIG SET, with %i shards
 
 test('a script that outlives the application neither evicts nor lifts the limit, and its remedy works', async () => {
   await using workers = new Workers();
-  const app = await workers.start({ maxMemory: 64 * MB });
-  await using script = await open({ dir: workers.dir, ...cache(1), notifyKeyspaceEvents: 'Ex' });
+  const app = await workers.start({ maxMemory: 64 * MB, maxMemoryPolicy: 'noeviction' });
+  const on = { optionsDiffer: vi.fn() };
+  await using script = await open({ dir: workers.dir, ...cache(1), notifyKeyspaceEvents: 'Ex', on });
   await fill(script, 30);
   await workers.end(app, 'close');
-  const expected = { maxMemory: `${64 * MB} (option)`, notifyKeyspaceEvents: 'xE (option)' };
+  const expected = { maxMemory: `${64 * MB} (option)`, maxMemoryPolicy: 'noeviction (option)', notifyKeyspaceEvents: 'xE (option)' };
   await expect.poll(() => settingsOf(script), SOON).toEqual(expected);
   await fill(script, 30);
   expect(await script.dbsize()).toBe(30);
 
+  await expect.poll(() => on.optionsDiffer.mock.lastCall, SOON).toMatchObject([{ options: ['maxMemory', 'maxMemoryPolicy'] }]);
   const [problem, ...others] = (await script.status()).problems;
   expect([problem?.name, others]).toEqual(['OptionsPending', []]);
   const [, pairs = ''] = /`CONFIG SET (.*)`/.exec(problem?.detail ?? '') ?? [];
@@ -87,19 +89,36 @@ test('a process that finds the directory unused applies a limit that evicts', as
   await expect.poll(() => sizeAfterWrite(next), SOON).toBeLessThan(15);
 });
 
-test('a limit that 0.1.0 has run with applies, although a process without it was upgraded first', async () => {
+test('the application applies its options beside a worker without them, also those that 0.1.0 has run with', async () => {
   await using workers = new Workers();
-  const queue = await workers.start();
+  await workers.start();
   const path = join(workers.dir, 'store-options');
   const inForce = checkOpenOptions({ dir: workers.dir, ...cache(64) }).storeOptions;
   writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), inForce }));
-  await using app = await open({ dir: workers.dir, ...cache(64) });
-  await workers.end(queue, 'close');
-  await expect.poll(() => settingsOf(app), SOON).toMatchObject({ maxMemoryPolicy: 'allkeys-lru (option)' });
+  for (const megabytes of [64, 128]) {
+    await using app = await open({ dir: workers.dir, ...cache(megabytes) });
+    await expect
+      .poll(() => settingsOf(app), SOON)
+      .toEqual({ maxMemory: `${megabytes * MB} (option)`, maxMemoryPolicy: 'allkeys-lru (option)' });
+  }
+});
+
+test('a reload raises the limit although a worker without it gets the lock', async () => {
+  await using workers = new Workers();
+  const old = await workers.start(cache(8));
+  const queue = await workers.start();
+  const app = await workers.start(cache(64));
+  app.signal('SIGSTOP');
+  await workers.end(old, 'kill');
+  await expect.poll(() => queue.ask('hasLock'), SOON).toBe(true);
+  app.signal('SIGCONT');
+  await expect
+    .poll(async () => shown(await queue.ask<StoreStatus>('status')).maxMemory, SOON)
+    .toBe(`${64 * MB} (option)`);
 });
 
 test('a rollout raises the limit for good, and cannot lower it without dir', async () => {
-  await using cluster = await TestCluster.open({ ...cache(8), shards: 2 });
+  await using cluster = await TestCluster.open({ ...cache(8), shards: 2, on: { optionsDiffer() {} } });
   const replace = (name: string, options: OpenOptions) =>
     cluster.stop(name).then(() => cluster.start(name, options));
   await replace('a', cache(64));
@@ -139,7 +158,7 @@ test('a process without backup reports the archive, its writes are uploaded late
   const on = { backupFailed: vi.fn(), optionsDiffer() {} };
   await using script = await open({ dir: dir.path, on });
   await script.set('k', 'v');
-  expect(await problemsOf(script)).toEqual(['BackupMissing']);
+  expect(await problemsOf(script)).toEqual(['BackupFailing']);
   expect(on.backupFailed.mock.calls).toMatchObject([[{ message: expect.stringContaining(archive.path) }]]);
   await script.close();
   expect(archive.content()).toEqual(before);
@@ -164,7 +183,7 @@ test('peers without dir still know their archive after a rollout without backup'
     const { backup: _, ...options } = cluster.options(name);
     await cluster.start(name, {}, { open: () => open(options) });
   }
-  for (const store of cluster.stores) expect(await problemsOf(store)).toContain('BackupMissing');
+  for (const store of cluster.stores) expect(await problemsOf(store)).toContain('BackupFailing');
 });
 
 test('CONFIG REWRITE fails for a setting that a restart resets', async () => {

@@ -45,7 +45,7 @@ test('a copy that has run on its own does not start, although its log is longer'
   using archive = new TestArchive();
   const { dir, copy } = await copiedStore(archive);
   // Both use the same terms and indexes from here on, and the copy gets further.
-  await using away = await open({ dir: copy, on: { optionsDiffer() {} } });
+  await using away = await open({ dir: copy, on: { optionsDiffer() {}, backupFailed() {} } });
   for (let n = 0; n < 20; n++) await away.set('k', 'copy');
   await away.close();
   await using production = await archive.open({ dir, name: 'production' });
@@ -74,7 +74,7 @@ test.each([
     await using displaced = await delayed.open({ dir: copy });
     await displaced.set('k', 'displaced');
     await displaced.close();
-    for (let run = 0; run < restarts; run++) await (await open({ dir, on: { optionsDiffer() {} } })).close();
+    for (let run = 0; run < restarts; run++) await (await open({ dir, on: { optionsDiffer() {}, backupFailed() {} } })).close();
     await using store = await archive.open({ dir });
     // In the same term, a restore prefers the longer log.
     for (let write = 0; write < 10; write++) await store.set('k', 'resumed');

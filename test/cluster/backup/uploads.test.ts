@@ -250,7 +250,7 @@ describe('a cluster that already has data', () => {
     await cluster.stop('c');
     const lacking = await cluster.start('c', { on: archive.options().on ?? {} });
     await expect
-      .poll(() => archive.events.backupFailed.at(-1)?.message, PATIENT)
+      .poll(() => archive.events.backupFailed.map(({ message }) => message).join(), PATIENT)
       .toContain('this process does not');
     const nextLeader = async () => {
       const leader = await cluster.leader();

@@ -87,7 +87,7 @@ test('a process that joins an idle store has the present time, not that of the l
   expect(await (await workers.start()).ask('local', 'TTL', 'k')).toBeLessThan(998);
 });
 
-test('reads count in a worker that was opened without the policy, in every shard', async () => {
+test('reads count in a worker that has learned the policy from the store, in every shard', async () => {
   await using workers = new Workers({ shards: 2 });
   const active = await workers.start({ ...LRU, maxMemoryPolicy: 'allkeys-lfu' });
   const reader = await workers.start();

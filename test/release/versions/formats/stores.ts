@@ -107,6 +107,6 @@ export async function writeEvictions(dir: string): Promise<string> {
       await store.set(maxMemoryPolicy + keys, Buffer.alloc(MIB / 4), { px: CENTURY_MS });
   }
   // Without a limit, no eviction can follow the digest.
-  await using store = await open({ dir, on });
+  await using store = await open({ dir, maxMemory: 0, on });
   return await store.digest();
 }
