@@ -3,14 +3,15 @@
  * another, empty store, and a trimmed secret could not join the peers that still use the untrimmed one.
  */
 import { attempt } from './bugs.ts';
-import { HoldfastError, withoutCredentials } from './errors.ts';
+import { HoldfastError, REDACTED, withoutCredentials } from './errors.ts';
 import { visible } from './printable.ts';
 
 /** Line feeds may stand inside of a secret, because `openssl rand -base64 64` prints two lines. */
 const STRAY_CHARACTER = /^[\s\p{Cf}]|[\s\p{Cf}]$|\ufeff|(?!\n)\p{Cc}/u;
 const QUOTED = /^(".*"|'.*'|[“”].*[“”]|[‘’].*[‘’])$/su;
 /** What a shell would have expanded or removed, but `--env-file`, systemd and Node.js pass on as it is. */
-const SHELL_SYNTAX = /^["'~]|"$|^\$\w+|\$[{(]|^%\w+%|\s#\s|\n/;
+const SHELL_SYNTAX =
+  /^["'~]|"$|^\$\w+|\$[{(]|[\\/]\$[A-Z_][A-Z\d_]*(?=[\\/]|$)|^%\w+%|[\\/]%[A-Z_]\w{2,}%|\s#\s|\n/;
 
 /**
  * Decodes a file that the user has written. A byte order mark is kept, because it was part of a secret in earlier releases.
@@ -39,11 +40,20 @@ const CHARACTER_NAMES: Readonly<Record<string, string>> = {
   '\ufeff': 'a byte order mark (BOM)',
 };
 
+const KEEP_SECRET =
+  'If running peers use it as it is, spell it exactly in a string with a JSON array, such as ["secret\\n"], and then rotate it';
+
 /** Returns a secret or a password unchanged, or throws a `TypeError` that does not contain it. */
 export function checkSecretText(secret: string, name: string): string {
   const flaw = flawOf(secret);
   if (flaw === undefined) return secret;
-  throw new TypeError(`${name} ${flaw}; remove that wherever this value is used`);
+  const keeping = /secret/i.test(name) ? `. ${KEEP_SECRET}` : '';
+  throw new TypeError(`${name} ${flaw}; remove that wherever this value is used${keeping}`);
+}
+
+/** Returns a value for an error message. A URL can have credentials before its host, and in its query. */
+export function quotable(text: string): string {
+  return visible(withoutCredentials(text).replace(/(?<=:\/\/[^?]*\?).*/s, REDACTED));
 }
 
 /** Names the flaw of a path, and what to do about the data under it. */
@@ -56,7 +66,7 @@ export function checkPathText(path: string, name: string): string {
     flawOf(path) ?? (syntax && `contains ${JSON.stringify(syntax)}, which only a shell interprets`);
   if (flaw === undefined) return path;
   throw new PathError(
-    `${name} ${flaw}: ${visible(withoutCredentials(path))}. ` +
-      'Write the plain path. If an earlier start has stored data under the wrong name, move that data first',
+    `${name} ${flaw}: ${quotable(path)}. ` +
+      'Write the plain path, or a file: URL to keep this name. If an earlier start has stored data under the wrong name, move that data first',
   );
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
+import { printableJson } from '../base/printable.ts';
 import { exitCodeAfter, onInterrupt } from './common/interrupt.ts';
 import { exitWhenStdoutCloses } from './common/output.ts';
 import { type Reply, render, reportOf } from './status.ts';
@@ -37,7 +38,7 @@ export async function watchStatus(ask: Ask, everyMs: number, isJson = false): Pr
     );
     const time = new Date().toISOString();
     const tables = render(report);
-    const text = isJson ? JSON.stringify({ time, ...report }) : `${time}\n${tables}`;
+    const text = isJson ? printableJson({ time, ...report }) : `${time}\n${tables}`;
     // The backup lag differs in each reply, so a log would otherwise receive every repetition.
     const state = tables.replaceAll(/; lag \S+ s$/gm, '');
     if (redraw !== undefined) redraw(text);

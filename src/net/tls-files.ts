@@ -140,7 +140,11 @@ async function read(path: string | undefined): Promise<string | undefined> {
       ? error
       : new HoldfastError('TLS', `${path} cannot be read (${error.code})`);
   });
-  return decodeTextFile(bytes, path).replaceAll('\ufeff', '');
+  // PEM blocks are ASCII, and the comments between them can have any encoding.
+  return decodeTextFile(
+    bytes.filter((byte) => byte < 0x80),
+    path,
+  );
 }
 
 /** Throws if the other side of a connection would refuse the certificate. Returns its expiry in Unix milliseconds. */

@@ -7,7 +7,7 @@ import { messageOf } from '../base/kinds.ts';
 import { object } from '../base/option-checks.ts';
 import { visible } from '../base/printable.ts';
 import { testGlobal } from '../base/test-global.ts';
-import { checkSecretText, decodeTextFile, flawOf } from '../base/text-input.ts';
+import { checkSecretText, decodeTextFile, flawOf, quotable } from '../base/text-input.ts';
 import { FLAGS, type Flag, optionsOf, variableOf } from './flags.ts';
 import type { OpenOptions } from './open.ts';
 import { parseText, yesOrNo } from './syntax.ts';
@@ -109,7 +109,9 @@ function variablesOfOptionIn(name: string): string[] {
   // The documentation speaks of the archive and the directory, so users try these words for `backup` and `dir`.
   const given = `${name}_`.replace(/_(ARCHIVES?|BACKUPS)_/, '_BACKUP_').replace('_DIRECTORY_', '_DIR_');
   const prefixOf = (option: string) => variableOf(`${option.split('.')[0]}-`.replaceAll(/[A-Z]/g, '-$&'));
-  return FLAGS.flatMap(({ option, variable = [] }) => (given.startsWith(prefixOf(option)) && variable !== ENDS_BACKUP ? variable : []));
+  return FLAGS.flatMap(({ option, variable = [] }) =>
+    given.startsWith(prefixOf(option)) && variable !== ENDS_BACKUP ? variable : [],
+  );
 }
 
 /** Whether one character is missing, added or replaced in `given`, or two neighbours are swapped. */
@@ -128,12 +130,12 @@ export function parseVariable({ variable, syntax }: Flag, env: Environment): unk
   const text = env[variable];
   if (text === undefined || isServiceLink(variable, text)) return undefined;
   // A template writes an empty text for a missing value, which must not turn off a switch such as `backup.mustExist`.
-  if (text === '' && syntax === undefined) return undefined;
+  if (text === '' && (syntax === undefined || variable === 'HOLDFAST_AUTO_HEAL')) return undefined;
   try {
     return parseText(syntax ?? yesOrNo, text);
   } catch (error) {
     // Catch-all: only the parser runs here, and its message is passed on.
-    const message = `the value '${visible(withoutCredentials(text))}' of ${variable} is invalid. ${withoutCredentials(messageOf(error))}`;
+    const message = `the value '${quotable(text)}' of ${variable} is invalid. ${withoutCredentials(messageOf(error))}`;
     throw (error as Error).name === 'RangeError' ? new RangeError(message) : new TypeError(message);
   }
 }
@@ -230,9 +232,7 @@ export function readSecret(
 ): string | undefined {
   const secret = file === undefined ? env[variable] : readSecretFile(file, noun);
   if (secret === '')
-    throw new TypeError(
-      `${variable} is empty; check where its value comes from, or unset it to use no ${noun}`,
-    );
+    throw new TypeError(`${variable} is empty; check where its value comes from, or unset it`);
   if (secret === undefined || (noun === 'secret' && isSecretList(secret))) return secret;
   return checkSecretText(secret, file === undefined ? variable : `the ${noun} in ${file}`);
 }

@@ -518,7 +518,7 @@ function checkTimers({ heartbeatMs, leaseMs, electionTimeoutMs }: Timers): void 
 }
 
 /** Both paths are absolute. The way back from several disasters begins with emptying `dir`, which would delete the archive. */
-function checkArchiveApart(dir: string | undefined, archive: string | undefined): void {
+export function checkArchiveApart(dir: string | undefined, archive: string | undefined): void {
   if (dir !== undefined && archive !== undefined && join(archive, sep).startsWith(join(dir, sep)))
     throw new TypeError('backup.archive must be outside of dir, or it would be lost together with it');
 }

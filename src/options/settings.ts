@@ -27,7 +27,9 @@ export const SETTING_NAMES = Object.keys(SETTINGS) as SettingName[];
 export type Settings = Readonly<Record<SettingName, string>>;
 
 /** The settings of a store without options. */
-export const DEFAULTS = Object.fromEntries(SETTING_NAMES.map((name) => [name, SETTINGS[name].default])) as Settings;
+export const DEFAULTS = Object.fromEntries(
+  SETTING_NAMES.map((name) => [name, SETTINGS[name].default]),
+) as Settings;
 
 /** What a process or a store knows about the settings. */
 export interface SettingsState {
@@ -87,7 +89,9 @@ export function optionChangeOf({ given, role, inherited }: Applicant, state: Set
   const differing = SETTING_NAMES.filter((name) => name in given && given[name] !== applied[name]);
   // An upgrade must not change a setting. So an option that was in force before it is only recorded, and `CONFIG SET` keeps winning.
   const isFirstRecord = state.applied === undefined && role !== 'standby';
-  const recorded = differing.filter((name) => isFirstRecord || (!(name in applied) && inherited.includes(name)));
+  const recorded = differing.filter(
+    (name) => isFirstRecord || (!(name in applied) && inherited.includes(name)),
+  );
   const changes = differing.filter((name) => !recorded.includes(name));
   const resumed = recorded.filter((name) => !changed.has(name));
   // Without a record, a standby's keyspace has its own options, but the active process that omits them runs with the defaults.
@@ -119,7 +123,8 @@ function comparable(name: SettingName, value = ''): string {
 function withheldSettings(role: Applicant['role'], before: Settings, after: Settings): SettingName[] {
   if (role === 'first') return [];
   const hasHistory = before['backup-archive'] !== '';
-  const prunesMore = hasHistory && Number(after['backup-retention-ms']) < Number(before['backup-retention-ms']);
+  const prunesMore =
+    hasHistory && Number(after['backup-retention-ms']) < Number(before['backup-retention-ms']);
   // A script must not make the application beside it refuse writes.
   const addsLimit = role === 'standby' && before.maxmemory === '0' && after.maxmemory !== '0';
   return [

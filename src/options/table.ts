@@ -550,7 +550,7 @@ export const OPTIONS = {
     details: 'See [Users](../operations/security.md#light-clients)',
   },
   password: {
-    kind: kind.password,
+    kind: kind.text('password'),
     defaultText: 'none',
     stores: ['connect'],
     scope: 'process',

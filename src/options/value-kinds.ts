@@ -191,8 +191,10 @@ export const pemFile: Kind<string> = {
   // Commander quotes a value that its parser refuses.
   syntax: syntax.verbatim('file'),
   check(value, name) {
-    if (isUrl(value) || (typeof value === 'string' && value !== '' && !PEM_CONTENT.test(value.trim())))
-      return checks.directory(value, name);
+    const isPath = typeof value === 'string' && value !== '' && !PEM_CONTENT.test(value.trim());
+    const flaw = isPath ? flawOf(value) : undefined;
+    if (flaw !== undefined) throw new TypeError(`${name} ${flaw}; write the plain path`);
+    if (isUrl(value) || isPath) return checks.directory(value, name);
     throw new TypeError(`${name} must be the path of a file`);
   },
 };

@@ -52,9 +52,14 @@ describe('optionsFromEnv', () => {
 
   test('ends the backups with HOLDFAST_BACKUP=false, whatever else a manifest sets', () => {
     const env = { HOLDFAST_BACKUP: 'false', HOLDFAST_BACKUP_ARCHIVE: '', HOLDFAST_BACKUP_MUST_EXIST: 'true' };
-    expect(optionsFromEnv({ dir: 'data', backup: { archive: 'a' } }, env)).toEqual({ dir: 'data', backup: false });
+    expect(optionsFromEnv({ dir: 'data', backup: { archive: 'a' } }, env)).toEqual({
+      dir: 'data',
+      backup: false,
+    });
     expect(() => optionsFromEnv({}, { ...env, HOLDFAST_BACKUP_ARCHIVE: 'a' })).toThrow('remove one of them');
-    expect(() => optionsFromEnv({}, { HOLDFAST_BACKUP: 's3://bucket' })).toThrow('use HOLDFAST_BACKUP_ARCHIVE');
+    expect(() => optionsFromEnv({}, { HOLDFAST_BACKUP: 's3://bucket' })).toThrow(
+      'use HOLDFAST_BACKUP_ARCHIVE',
+    );
   });
 
   test.each([

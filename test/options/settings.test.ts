@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { checkOpenOptions, type OpenOptions } from '../../dist/options/open.js';
 import {
   type Applicant,
-  optionChangeOf,
   DEFAULTS,
+  optionChangeOf,
   pendingSettings,
   type Settings,
   type SettingsState,
@@ -89,6 +89,8 @@ test('a standby never adds a limit, also before the first record', () => {
 test('letters in another order are not pending, and a read-only archive is no setting', () => {
   const state = storeWith({}, { 'notify-keyspace-events': 'AKE' });
   expect(pendingSettings(settingsOf({ notifyKeyspaceEvents: 'KEAx' }), state)).toEqual([]);
-  expect(pendingSettings(settingsOf({ notifyKeyspaceEvents: 'KEx' }), state)).toEqual(['notify-keyspace-events']);
+  expect(pendingSettings(settingsOf({ notifyKeyspaceEvents: 'KEx' }), state)).toEqual([
+    'notify-keyspace-events',
+  ]);
   expect(settingsOf({ backup: { archive: '/archive', readOnly: true, retentionMs: 1_000 } })).toEqual({});
 });

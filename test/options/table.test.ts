@@ -225,7 +225,10 @@ describe('the flags of serve', () => {
     const { placeholder = 'yes|no', choices = [] } = flag.syntax ?? {};
     const variable = flag.variable ?? variableOf(flag.name);
     // The other parts of `resp` count only with a port, and those of `backup` need its location.
-    const base = { HOLDFAST_RESP_PORT: '1', ...(flag.option !== 'backup' && { HOLDFAST_BACKUP_ARCHIVE: 'archive' }) };
+    const base = {
+      HOLDFAST_RESP_PORT: '1',
+      ...(flag.option !== 'backup' && { HOLDFAST_BACKUP_ARCHIVE: 'archive' }),
+    };
     const env = { ...base, [variable]: choices[1] ?? SAMPLES[placeholder] ?? '7' };
     for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
     onTestFinished(() => void vi.unstubAllEnvs());

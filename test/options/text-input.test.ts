@@ -1,5 +1,5 @@
 /** Files and variables as editors, Windows and templates save them. */
-import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Keyspace, open, optionsFromEnv } from 'holdfast';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -34,6 +34,8 @@ describe('a path', () => {
     ['$HOME/data', /"\$HOME", which only a shell/],
     ['s3://bucket/prefix\r', /ends with a carriage return/],
     ['s3://bucket/$(NAMESPACE)', /which only a shell/],
+    ['/var/lib/$APP/data', /which only a shell/],
+    ['D:\\data\\%ENV%', /which only a shell/],
   ])('is refused as %j', (path, cause) => {
     expect(() => checkOpenOptions({ dir: path })).toThrow(cause);
     expect(() => checkOpenOptions({ backup: { archive: path } })).toThrow(cause);
@@ -47,6 +49,23 @@ describe('a path', () => {
       expect(checkOpenOptions({ dir }).dir).toBe(dir);
     },
   );
+
+  test('is refused without the credentials in it', () => {
+    const archive = 's3://bucket/prefix?secretAccessKey=hunter2\r';
+    for (const check of [
+      () => checkOpenOptions({ backup: { archive } }),
+      () => optionsFromEnv({}, { HOLDFAST_BACKUP_ARCHIVE: archive }),
+      () => checkOpenOptions({ resp: { port: 0, tls: { certFile: 'a', keyFile: 'hunter2\n' } } }),
+    ])
+      expect(check).toThrow(/^(?!.*hunter2).*(carriage return|line break)/s);
+  });
+
+  test('may not hide through a link that the archive is inside of dir', async () => {
+    using real = temporaryDirectory();
+    symlinkSync(real.path, join(root.path, 'link'));
+    const backup = { archive: join(realpathSync(real.path), 'archive') };
+    await expect(open({ dir: join(root.path, 'link'), backup })).rejects.toThrow('must be outside of dir');
+  });
 
   test('is refused by holdfast serve before the console creates it', { timeout: 30_000 }, async () => {
     const dir = join(root.path, 'data\r');
@@ -148,6 +167,7 @@ describe('an ACL file', () => {
     `# users\r${USER}\r`,
     `${USER} -hotkeys -vadd -@array -json.set\n`,
     Buffer.concat([Buffer.from(`${USER}\n`), Buffer.from('user binary ~\xff* (%R~\xfe)\n', 'latin1')]),
+    Buffer.concat([Buffer.from('# f\xfcr <\xfc>\nuser \xff\n', 'latin1'), Buffer.from(USER)]),
   ])('is read as %j', async (content) => {
     await using store = await openWith(content);
     const connect = `127.0.0.1:${store.respAddress?.port}`;

@@ -2,7 +2,6 @@ import { EventEmitter } from 'node:events';
 import { deferred } from '../../src/base/wait.ts';
 import type { ShardClient } from '../../src/cluster/app/client.ts';
 import { nextAttempt, type OpenAttempt } from '../../src/cluster/app/open-attempt.ts';
-import { givenSettingsOf } from '../../src/options/settings.ts';
 import { PeerEngine } from '../../src/cluster/app/peer-engine.ts';
 import type { Clock } from '../../src/cluster/clock.ts';
 import { LOST_CODES } from '../../src/cluster/damage/repair.ts';
@@ -11,6 +10,7 @@ import { type FromWorker, KEYS_DROPPED, type WorkerSetup } from '../../src/clust
 import type { Run } from '../../src/cluster/worker/run.ts';
 import { type NativeHandle, native } from '../../src/native/addon.ts';
 import { type CheckedOptions, checkOpenOptions } from '../../src/options/open.ts';
+import { givenSettingsOf } from '../../src/options/settings.ts';
 import type { Message } from '../../src/raft/types.ts';
 import type { StoreEvents } from '../../src/status/events.ts';
 import type { Borrowers } from './borrowers.ts';

@@ -1,4 +1,6 @@
 /** `holdfast dev`: a single store with a RESP server and a writable console. */
+
+import { pathToFileURL } from 'node:url';
 import { HoldfastError } from '../../base/errors.ts';
 import { directory } from '../../base/option-checks.ts';
 import type { ConsoleServer } from '../../entries/console.ts';
@@ -62,7 +64,8 @@ function devStore(options: OpenOptions, dir: string, flags: DevOptions): LifeCyc
       // The elections of a single store are of no interest, but a full disk is.
       const logger = { ...loggerOf(printingLog(false), true), info() {} };
       const resp = { ...options.resp, port: flags.respPort };
-      return openWithProgress({ ...options, ...ending, dir, resp, health, logger });
+      // As a URL, the path is not checked for shell syntax, which the working directory may well contain.
+      return openWithProgress({ ...options, ...ending, dir: pathToFileURL(dir), resp, health, logger });
     },
 
     async ready(store) {

@@ -1,3 +1,4 @@
+import { printableLines } from '../../base/printable.ts';
 import type { RdbType } from '../../rdb/filter.ts';
 import { convertRdb } from '../../rdb/tools/convert.ts';
 import type { SkipUnsupported } from '../../rdb/unsupported.ts';
@@ -44,6 +45,6 @@ export async function convertCommand(
   const told = json
     ? JSON.stringify(converted, null, 2)
     : [summary, ...unsupportedLines(unsupported)].join('\n');
-  if (isPrinted) process.stderr.write(`${told}\n`);
+  if (isPrinted) process.stderr.write(`${printableLines(told)}\n`);
   else printLine(told);
 }

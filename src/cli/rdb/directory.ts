@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { logBug } from '../../base/bugs.ts';
 import { HoldfastError, reworded } from '../../base/errors.ts';
 import { untilAborted } from '../../base/wait.ts';
@@ -74,6 +75,8 @@ async function visit<T>(options: OpenOptions, { bar, signal }: Watch, work: Work
   const timer = setInterval(() => bar.say('loading the data'), PROGRESS_EVERY_MS);
   const store = await openAsVisitor({
     ...options,
+    // As a URL, the path is not checked for shell syntax, which the working directory may well contain.
+    dir: pathToFileURL(String(options.dir)),
     timeoutMs: TIMEOUT_MS,
     readLeases: false,
     signal,

@@ -86,9 +86,11 @@ export class OptionChanges {
     const { givenSettings } = options;
     const watch = peer.directory?.options;
     const inherited = SETTING_NAMES.filter((name) => watch?.wasInForce(SETTINGS[name].option));
-    if (!peer.isStandby) return { given: givenSettings, inherited, role: peer.hasFoundStoreUnused ? 'first' : 'active' };
+    if (!peer.isStandby)
+      return { given: givenSettings, inherited, role: peer.hasFoundStoreUnused ? 'first' : 'active' };
     // A queue worker that opens just `{ dir }` can keep the lock through any number of the application's deploys.
-    const isLeft = (name: SettingName) => name in givenSettings && watch?.isOmittedByActive(SETTINGS[name].option);
+    const isLeft = (name: SettingName) =>
+      name in givenSettings && watch?.isOmittedByActive(SETTINGS[name].option);
     return { given: pick(givenSettings, SETTING_NAMES.filter(isLeft)), inherited, role: 'standby' };
   }
 
@@ -104,7 +106,12 @@ export class OptionChanges {
     if (!isIdle) await this.#send(change, applied);
     // After `close()` or a fault, another process may have the directory (rule I8).
     if (!peer.state.isIn('open')) return;
-    if (applicant.given['backup-archive'] === '' && options.dir && peer.directory?.isLocked && !forgetArchive(options.dir))
+    if (
+      applicant.given['backup-archive'] === '' &&
+      options.dir &&
+      peer.directory?.isLocked &&
+      !forgetArchive(options.dir)
+    )
       throw new HoldfastError('IO', `cannot record in ${options.dir} that its backups have ended`);
     this.#report(applicant, { ...state, applied });
   }
@@ -148,11 +155,17 @@ export class OptionChanges {
     const pending = pendingOptionsOf(state, given, options.dir);
     if (pending !== undefined) {
       const message = pendingOptionsText(options.self.name, pending).join('. ');
-      reporter.warn('optionsDiffer', 'HOLDFAST_OPTIONS_DIFFER', { options: Object.keys(pending.values), message });
+      reporter.warn('optionsDiffer', 'HOLDFAST_OPTIONS_DIFFER', {
+        options: Object.keys(pending.values),
+        message,
+      });
     }
     const archive = state.applied?.['backup-archive'];
     if (!archive || role === 'standby' || options.backup !== undefined) return;
-    reporter.warn('backupFailed', 'HOLDFAST_BACKUP_FAILED', { code: 'ARCHIVE', message: missingBackupText(archive) });
+    reporter.warn('backupFailed', 'HOLDFAST_BACKUP_FAILED', {
+      code: 'ARCHIVE',
+      message: missingBackupText(archive),
+    });
   }
 }
 

@@ -83,7 +83,9 @@ export class BackupPeers {
    * exits. One without the `backup` option counts too, because its writes are uploaded later.
    */
   get hasStandby(): boolean {
-    return [...this.#network.connected.values()].some(({ id, waiting, report }) => waiting && !report?.isClosing && !this.isClosing(id));
+    return [...this.#network.connected.values()].some(
+      ({ id, waiting, report }) => waiting && !report?.isClosing && !this.isClosing(id),
+    );
   }
 
   isClosing(id: MemberId): boolean {

@@ -70,9 +70,12 @@ export function directorySocketOf({ settings, standbyOf, pid }: WorkerSetup): Di
   return dir === undefined || copies !== undefined ? undefined : new SocketListener(dir, pid);
 }
 
+/** Whether the path of the socket in `dir` is short enough for this platform. */
+export const canBeShared = (dir: string): boolean => FolderSocket.isPossible(processesFolder(dir));
+
 /** Throws `IO` if the path of the socket in `dir` is too long for this platform. */
 export function checkSocketPath(dir: string): void {
-  if (FolderSocket.isPossible(processesFolder(dir))) return;
+  if (canBeShared(dir)) return;
   const reason = `its socket path would exceed ${limits.socketPathBytesMax} bytes`;
   throw new HoldfastError(
     'IO',

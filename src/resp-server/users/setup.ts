@@ -13,7 +13,8 @@ import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } 
 
 /** Size of all users as JSON. */
 const STATE_BYTES_MAX = 4 * 1024 * 1024;
-const PATTERN = /(?<=[\t (])(%[RW]+)?[~&][^\t-\r ]*/gi;
+/** A rule that adds or removes a password. */
+const PASSWORD = /(?<=[\t ])[<>][^\t-\r ]*/g;
 const COMMAND_RULE = /^[+-]@?[a-z][a-z.|_-]*$/i;
 const EVERYTHING = ['on', 'nopass', '~*', '&*', '+@all'];
 
@@ -86,8 +87,9 @@ export async function readUsers(file: string, passwordHash: string | undefined):
     throw new HoldfastError('IO', `cannot read the ACL file: ${messageOf(cause)}`, { cause });
   });
   const text = bytes.toString('latin1').replace(/^\xef\xbb\xbf/, '');
-  // Keys and channels are binary, and `ACL SAVE` writes their patterns as they are. Everything else must be text.
-  decodeTextFile(Buffer.from(text.replaceAll(PATTERN, ''), 'latin1'), file);
+  // `ACL SAVE` writes names and patterns as binary. A password in another encoding would differ from the one that clients send.
+  const passwords = text.replaceAll(/(?<=^|\r)[\t ]*#.*/gm, '').match(PASSWORD) ?? [];
+  decodeTextFile(Buffer.from(text.includes('\0') ? text : passwords.join(' '), 'latin1'), file);
   const users = new Map<string, User>();
   text.split(/\r*\n|\r/).forEach((line, at) => {
     const [keyword = '#', name = '', ...words] = wordsOf(line);

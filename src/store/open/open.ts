@@ -110,7 +110,7 @@ export async function openStore(options: OpenOptions, isShared: boolean): Promis
     const given = checkOpenOptions(options);
     refuseMissingValues(OPTIONS, options);
     checkPermissions(given);
-    const checked = withRealDirectory(given);
+    const checked = await withRealDirectory(given);
     checkPeerName(checked);
     warnOfPrivateStore(checked);
     warnOfRelativePaths(options, checked);
@@ -123,7 +123,7 @@ export async function openStore(options: OpenOptions, isShared: boolean): Promis
 export async function openAsVisitor(options: OpenOptions): Promise<Store> {
   // The application may have a longer rollback window than the default, and an upgrade cannot be undone.
   const checked = {
-    ...withRealDirectory(checkOpenOptions(options)),
+    ...(await withRealDirectory(checkOpenOptions(options))),
     rollbackWindowMs: HUGE,
     isVisitor: true,
   };

@@ -66,12 +66,18 @@ test('a script that outlives the application neither evicts nor lifts the limit,
   await using script = await open({ dir: workers.dir, ...cache(1), notifyKeyspaceEvents: 'Ex', on });
   await fill(script, 30);
   await workers.end(app, 'close');
-  const expected = { maxMemory: `${64 * MB} (option)`, maxMemoryPolicy: 'noeviction (option)', notifyKeyspaceEvents: 'xE (option)' };
+  const expected = {
+    maxMemory: `${64 * MB} (option)`,
+    maxMemoryPolicy: 'noeviction (option)',
+    notifyKeyspaceEvents: 'xE (option)',
+  };
   await expect.poll(() => settingsOf(script), SOON).toEqual(expected);
   await fill(script, 30);
   expect(await script.dbsize()).toBe(30);
 
-  await expect.poll(() => on.optionsDiffer.mock.lastCall, SOON).toMatchObject([{ options: ['maxMemory', 'maxMemoryPolicy'] }]);
+  await expect
+    .poll(() => on.optionsDiffer.mock.lastCall, SOON)
+    .toMatchObject([{ options: ['maxMemory', 'maxMemoryPolicy'] }]);
   const [problem, ...others] = (await script.status()).problems;
   expect([problem?.name, others]).toEqual(['OptionsPending', []]);
   const [, pairs = ''] = /`CONFIG SET (.*)`/.exec(problem?.detail ?? '') ?? [];

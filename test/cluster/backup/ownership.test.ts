@@ -74,7 +74,8 @@ test.each([
     await using displaced = await delayed.open({ dir: copy });
     await displaced.set('k', 'displaced');
     await displaced.close();
-    for (let run = 0; run < restarts; run++) await (await open({ dir, on: { optionsDiffer() {}, backupFailed() {} } })).close();
+    for (let run = 0; run < restarts; run++)
+      await (await open({ dir, on: { optionsDiffer() {}, backupFailed() {} } })).close();
     await using store = await archive.open({ dir });
     // In the same term, a restore prefers the longer log.
     for (let write = 0; write < 10; write++) await store.set('k', 'resumed');
