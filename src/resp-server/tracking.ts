@@ -61,6 +61,11 @@ export async function redirect(
   return (await sendOnThreads(server, id, invalidations)).includes(true);
 }
 
+/** Empties the caches of the clients of both threads. */
+export const invalidateAllCaches = onEveryThread('invalidateAll', ({ clients }) => {
+  for (const client of clients.values()) client.tracking?.invalidateAll();
+});
+
 const isCaching = ([name, subcommand]: readonly Buffer[]): boolean =>
   nameOf(name) === 'CLIENT' && nameOf(subcommand) === 'CACHING';
 
@@ -160,6 +165,11 @@ export class Tracking {
     return (argv) => this.#replyKeys.get(argv)?.every((key) => !changed.has(key)) ?? false;
   }
 
+  /** Tells the client to empty its cache. */
+  invalidateAll(): void {
+    this.#send([null]);
+  }
+
   close(): void {
     this.#inbox.close();
     this.#client.tracking = undefined;
@@ -222,7 +232,7 @@ export class Tracking {
     // There are too many keys, so the client starts again with an empty cache.
     this.#inbox.close();
     this.#inbox = this.#open();
-    this.#send([null]);
+    this.invalidateAll();
     if (!track()) this.#client.connection.destroy();
   }
 

@@ -1,9 +1,10 @@
 /** Batching, tracking, pauses, `SCRIPT KILL` and slow readers on a store with a log. */
+import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import type { Redis } from 'ioredis';
 import { beforeAll, expect, test, vi } from 'vitest';
-import { temporaryDirectory } from '../support/cluster.ts';
+import { TestCluster, temporaryDirectory } from '../support/cluster.ts';
 import { ask, infoOf } from './ask.ts';
 import { RawClient, request } from './raw-client.ts';
 
@@ -96,6 +97,26 @@ test('NOLOOP omits the own writes', async () => {
   );
   await store.set('c', 1);
   expect(await client.ask(['PING'], 'PONG\r\n')).toBe(`>2\r\n$10\r\ninvalidate\r\n${request('c')}+PONG\r\n`);
+});
+
+test('a peer that loses its majority empties the caches of the clients of both threads', async () => {
+  using socket = temporaryDirectory();
+  const path = join(socket.path, 'redis.sock');
+  await using cluster = await TestCluster.open({ durable: true });
+  await cluster.stop('a');
+  const isolated = await cluster.start('a', { resp: { path } });
+  using client = await RawClient.connect({ path });
+  client.send('HELLO 3\r\nCLIENT TRACKING ON\r\nGET session\r\n');
+  await client.ask(['PING'], 'PONG\r\n');
+  const subscriber = createRedis(isolated, { protocol: 2 });
+  await createRedis(isolated).call('CLIENT', 'TRACKING', 'ON', 'REDIRECT', await subscriber.client('ID'));
+  await subscriber.subscribe('__redis__:invalidate');
+  const message = new Promise((resolve) => subscriber.once('messageBuffer', (_, keys) => resolve(keys)));
+  await cluster.stop('b');
+  await cluster.stop('c');
+  const flush = '>2\r\n$10\r\ninvalidate\r\n_\r\n';
+  expect(await client.bytes(flush.length)).toBe(flush);
+  expect(await message).toBeNull();
 });
 
 test('SCRIPT KILL stops a read-only script, but no script of the log', async () => {

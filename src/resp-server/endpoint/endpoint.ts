@@ -22,6 +22,7 @@ import { actInProcess, type ClientsRequest } from '../client-list.ts';
 import { sharedClientSettings } from '../client-settings.ts';
 import { SharedCounters } from '../shared/shared-counters.ts';
 import type { ValueMemory } from '../shared/shared-value.ts';
+import { invalidateAllCaches } from '../tracking.ts';
 import { type OpenLimits, SharedUsers } from '../users/shared-users.ts';
 import type { Users } from '../users/users.ts';
 import { MemorySocket, sharedImmediate } from './memory-socket.ts';
@@ -226,6 +227,11 @@ export class Endpoint {
   /** Makes the RESP server's clients fail over to another peer, because this peer has lost the majority. */
   endPortClients(): void {
     this.#link?.call('endPortClients').catch(logBug);
+  }
+
+  /** Empties the client-side caches, because this peer no longer learns of all writes, and cannot invalidate their keys. */
+  invalidateCaches(): void {
+    invalidateAllCaches(this.#server.context()).catch(logBug);
   }
 
   /** Opens an in-process connection, and returns the end of the client. */

@@ -41,6 +41,8 @@ export class RedisClients {
   constructor(deps: RedisClientsDeps) {
     this.#deps = deps;
     deps.events.on('disk', ({ isFull }) => this.endpoint?.counters.set('isDiskFull', Number(isFull)));
+    for (const event of ['quorum', 'shardQuorum'] as const)
+      deps.events.on(event, ({ isLost }: { isLost: boolean }) => isLost && this.endpoint?.invalidateCaches());
     deps.events.on('quorum', ({ isLost }) => isLost && this.endpoint?.endPortClients());
     // A process of the directory may have missed changes while it was disconnected.
     deps.events.on(
