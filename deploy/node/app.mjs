@@ -33,7 +33,7 @@ await stopping;
 // server.close() would also reset new connections whose request has not arrived yet, so only stop
 // accepting. Node.js takes a connection that is still sending a long response for idle, too.
 setInterval(() => responses === 0 && server.closeIdleConnections(), 1_000).unref();
-setTimeout(() => server.closeAllConnections(), 10_000).unref(); // a client may have stopped reading
+setTimeout(() => server.closeAllConnections(), 20_000).unref(); // a client may have stopped reading
 await once(Server.prototype.close.call(server), 'close');
 await store.close();
 // The primary (PM2) may have routed one last connection here. Disconnecting lets it pass that
