@@ -1,6 +1,7 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 
 import { rethrowBug } from '../base/bugs.ts';
+import { HoldfastError } from '../base/errors.ts';
 import { codeOf, messageOf } from '../base/kinds.ts';
 import { printable } from '../base/printable.ts';
 import { askPeer } from '../cluster/reports/member-shapes.ts';
@@ -213,11 +214,12 @@ function explainSpares(peers: readonly PeerStatus[]): void {
     warn(`${name} is running but is not a member. \`holdfast members add ${name}\` makes it one`);
 }
 
-/** A removal can be repeated, so it also succeeds with a mistyped name. */
-function warnUnlessMember(peers: readonly PeerStatus[], name: string): void {
+/** A script stops the process after its removal, so a mistyped name must not succeed. */
+function checkMember(peers: readonly PeerStatus[], name: string): void {
   const names = peers.filter(({ isMember }) => isMember).map((member) => member.name);
   if (names.includes(name)) return;
-  warn(
+  throw new HoldfastError(
+    'NOT_FOUND',
     `no member is named ${name}, so nothing is removed. The members are ${names.join(', ')}; do not stop any of them`,
   );
 }
@@ -232,7 +234,7 @@ export async function membersCommand(
   await using client = new AnyPeer(options, await readCredentials(options));
   // This request is not repeated, so a wrong address fails at once.
   const before = (await client.status()) as StoreStatus;
-  if (request?.action === 'remove') warnUnlessMember(before.peers, request.name);
+  if (request?.action === 'remove') checkMember(before.peers, request.name);
   if (request !== undefined) await change(client, request, options);
   printMembers(request === undefined ? before : ((await client.status()) as StoreStatus));
   if (request === undefined && !before.isDiscovered) explainSpares(before.peers);

@@ -70,10 +70,10 @@ describe('serve and status', () => {
     for (const address of addresses) expect(stdout).toContain(address);
   });
 
-  it('warn when a removed name is not a member', { timeout: WITHIN_MS }, async () => {
+  it('fail when a removed name is not a member', { timeout: WITHIN_MS }, async () => {
     const peer = ['--peer', addresses[0] ?? '', '--secret-file', secretFile];
     const removal = await run(['members', 'remove', 'd', ...peer]);
-    expect(removal.exitCode).toBe(0);
+    expect(removal.exitCode).toBe(1);
     expect(removal.stderr).toContain('no member is named d, so nothing is removed. The members are a, b, c');
   });
 
