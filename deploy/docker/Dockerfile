@@ -17,6 +17,7 @@ USER 1000:1000
 WORKDIR /data
 # Listen on all interfaces, because the peer's own DNS name may not resolve yet.
 ENV PATH=/opt/holdfast/node_modules/.bin:$PATH \
+    NODE_ENV=production \
     HOLDFAST_LISTEN=0.0.0.0:7600 \
     HOLDFAST_DIR=/data/store \
     HOLDFAST_RESP_HOST=0.0.0.0 \

@@ -32,7 +32,7 @@ server.on('request', (_, response) => {
 // PM2 workers share a port and receive requests as soon as they listen, so they listen only once ready.
 if (cluster.isPrimary) server.listen(Number(PORT));
 
-// With no HOLDFAST_* variables, this is a local in-memory store.
+// With no HOLDFAST_* variables, this is a local in-memory store, or an error in production.
 // Use one shard, because the keys have no hash tags.
 const options = optionsFromEnv({ health, logger: console, signal: stopping.signal });
 const store = await open({ ...options, shards: 1 }).catch((error) => {

@@ -9,6 +9,7 @@ import { visible } from '../base/printable.ts';
 import { testGlobal } from '../base/test-global.ts';
 import { checkSecretText, decodeTextFile, flawOf, quotable } from '../base/text-input.ts';
 import { FLAGS, type Flag, optionsOf, variableOf } from './flags.ts';
+import { refuseMemoryOnly } from './memory-only.ts';
 import type { OpenOptions } from './open.ts';
 import { parseText, yesOrNo } from './syntax.ts';
 import { OPTIONS } from './table.ts';
@@ -29,7 +30,8 @@ const LINK_DETAIL = /^\w+_(SERVICE_HOST=|SERVICE_PORT|PORT_\d+_|ENV_|NAME=\/)/;
  * `HOLDFAST_RESP_PASSWORD_FILE` are read immediately.
  *
  * If no variables are set, the result equals `defaults`, so the same program can run an in-memory store on a laptop and
- * a peer in production.
+ * a peer in production. With `NODE_ENV=production` or in a worker, an in-memory store is a `TypeError`, unless an
+ * `allkeys-` policy makes it a cache.
  *
  * @param defaults - The options that apply unless a variable sets them. Objects such as `resp` are merged field by
  * field, so the port can be here and its password in the environment.
@@ -70,6 +72,7 @@ export function optionsFromEnv(
       'the variables set the name and the secret of a peer, but no other peers; set HOLDFAST_PEERS, or call optionsFromEnv({ peers })',
     );
   }
+  refuseMemoryOnly(options, env);
   return withoutUnusedParts(options, defaults);
 }
 

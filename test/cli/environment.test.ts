@@ -11,7 +11,7 @@ import { start } from './run-cli.ts';
 test('variables that Kubernetes sets for a Service are ignored', { timeout: 60_000 }, async () => {
   const link = 'tcp://10.0.0.7:80';
   const env = { HOLDFAST_HTTP_PORT: link, HOLDFAST_RESP_ANNOUNCE_PORT: link, HOLDFAST_RESP_PORT: '0' };
-  const serving = start(['serve'], env);
+  const serving = start(['serve', '--max-memory-policy', 'allkeys-lru'], env);
   onTestFinished(() => void serving.child.kill('SIGKILL'));
   await vi.waitUntil(() => serving.stdout() + serving.stderr(), { timeout: 50_000 });
   expect(serving.stderr()).toBe('');

@@ -8,7 +8,8 @@ import { printed, run, startInTest } from './run-cli.ts';
 
 const TOKEN = 'a-token-that-the-operator-has-chosen';
 const WRITE = { db: 0, key: 'cart:1', action: 'setString', value: 'tea' } as const;
-const SINGLE = ['serve', '--resp-port', '0', '--console', '0'];
+const CACHE = ['serve', '--resp-port', '0', '--max-memory-policy', 'allkeys-lru'];
+const SINGLE = [...CACHE, '--console', '0'];
 
 let dir: string;
 beforeEach(() => {
@@ -97,7 +98,7 @@ describe('serve --console', { timeout: 60_000 }, () => {
     expect(serve.stdout() + serve.stderr()).not.toContain(TOKEN);
     expect(existsSync(join(dir, 'data', 'console-token'))).toBe(false);
 
-    const twin = await run(['serve', '--resp-port', '0', '--console', new URL(url).port], { TMPDIR: dir });
+    const twin = await run([...CACHE, '--console', new URL(url).port], { TMPDIR: dir });
     expect(twin).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/in use.* --console\n$/) });
   });
 
@@ -112,7 +113,7 @@ describe('serve --console', { timeout: 60_000 }, () => {
       serve.child.kill('SIGTERM');
       return (await serve.ended).stderr;
     };
-    expect(await stderrOf(['serve', '--resp-port', '0'])).not.toContain('/dist/console/');
+    expect(await stderrOf(CACHE)).not.toContain('/dist/console/');
     const stderr = await stderrOf([...SINGLE, '--console-host', '0.0.0.0', '--console-user', 'carts']);
     for (const text of [
       '/dist/console/',
@@ -123,7 +124,7 @@ describe('serve --console', { timeout: 60_000 }, () => {
   });
 
   it.each([
-    [['serve', '--resp-port', '0', '--console-writable'], {}, '--console-writable needs --console'],
+    [[...CACHE, '--console-writable'], {}, '--console-writable needs --console'],
     [[...SINGLE, '--console-user', 'carts'], {}, 'needs --console-password-file'],
     [SINGLE, { HOLDFAST_CONSOLE_PASSWORD: 'secret' }, 'need --console-user'],
     [[...SINGLE, '--console-allow-hosts', 'https://one.test'], {}, '--console-allow-hosts needs'],

@@ -214,7 +214,7 @@ describe('serve and status', () => {
 
 describe('serve without peers', () => {
   it('is a single store for Redis clients, which SHUTDOWN ends', { timeout: WITHIN_MS }, async () => {
-    const single = start(['serve', '--resp-port', '0']);
+    const single = start(['serve', '--max-memory-policy', 'allkeys-lru', '--resp-port', '0']);
     peers.set('single', single);
     await printed(single, /ready .*\n/);
     const redis = new Redis(`redis://${/resp=(\S+)/.exec(single.stdout())?.[1]}`, {
@@ -227,6 +227,7 @@ describe('serve without peers', () => {
 
   it.each([
     [[], 'add --resp-port, --resp-path or --peers'],
+    [['--resp-port', '0'], 'a restart would lose all data: add --dir'],
     [['--peers', 'a=127.0.0.1:1'], '--peers needs --name'],
   ])('refuses the flags %j', { timeout: WITHIN_MS }, async (flags, text) => {
     expect(await run(['serve', ...flags])).toMatchObject({

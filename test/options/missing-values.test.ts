@@ -72,3 +72,20 @@ describe('an empty variable', () => {
     expect((await run([...serve, '--dir', ''])).stderr).toContain('USAGE: --dir is empty');
   });
 });
+
+describe.each([{ NODE_ENV: 'production' }, { pm_id: '1', NODE_APP_INSTANCE: '1' }])('with only %j', (env) => {
+  test('optionsFromEnv refuses a store in memory', () => {
+    expect(() => optionsFromEnv({ maxMemory: '1gb' }, env)).toThrow('set HOLDFAST_DIR or HOLDFAST_PEERS');
+  });
+
+  test.each<[OpenOptions, Record<string, string>]>([
+    [{}, { HOLDFAST_DIR: '/data' }],
+    [{}, { HOLDFAST_PEERS: 'a=127.0.0.1:1' }],
+    [{}, { HOLDFAST_BACKUP_ARCHIVE: '/archive' }],
+    [{}, { HOLDFAST_MAX_MEMORY_POLICY: 'allkeys-lru' }],
+    [{ dir: '/data' }, {}],
+    [{ connect: '127.0.0.1:1' }, {}],
+  ])('optionsFromEnv accepts %j and %j', (defaults, variables) => {
+    expect(() => optionsFromEnv(defaults, { ...env, ...variables })).not.toThrow();
+  });
+});

@@ -132,7 +132,7 @@ test('a list of secrets below a comment does not pass as one secret', () => {
 
 test('commands check the text of their own flags', { timeout: 30_000 }, async () => {
   const notify = { HOLDFAST_NOTIFY: 'page-me\r' };
-  expect((await run(['serve', '--resp-port', '0'], notify)).stderr).toContain(
+  expect((await run(['serve', '--resp-port', '0', '--dir', root.path], notify)).stderr).toContain(
     '--notify ends with a carriage',
   );
   for (const command of [['dev'], ['rdb', 'restore', fileWith(smallFile())]]) {

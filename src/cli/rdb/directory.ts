@@ -22,7 +22,7 @@ import { inspectRdb } from '../../rdb/tools/inspect.ts';
 import type { RestoreRdbOptions, RestoreReport, SaveReport } from '../../rdb/tools/remote/index.ts';
 import { checkFile, restoreTo } from '../../rdb/tools/remote/restore-run.ts';
 import { parseRedisAddress } from '../../resp/client/redis-address.ts';
-import { warnOfContainerStorage } from '../../store/open/container-storage.ts';
+import { checkLastingDirectory, warnOfContainerStorage } from '../../store/open/lasting-directory.ts';
 import { openAsVisitor } from '../../store/open/open.ts';
 import type { Store } from '../../store/store.ts';
 import { createStore } from '../common/new-store.ts';
@@ -162,13 +162,14 @@ export class DirectoryRestore {
 
   async #create(watch: Watch, restore: Work<RestoreReport>): Promise<RestoreReport> {
     const dir = this.#dir;
+    checkLastingDirectory(dir, { dir });
     const report = await createStore(dir, (staging) => {
       this.unfinished = `No store was created, and the application cannot start until you repeat the command or delete ${staging}`;
       return visit({ ...this.#fixed, dir: staging }, watch, restore);
     });
     this.unfinished = undefined;
     this.outcome.notes.push(`Created a store in ${dir}. You can start the application now.`);
-    warnOfContainerStorage({ dir, isOneMachine: true, backup: undefined });
+    warnOfContainerStorage({ dir });
     return report;
   }
 

@@ -2,6 +2,7 @@ import { formatAddress } from '../../net/address.ts';
 import { hasNames } from '../../options/discovery.ts';
 import { checkSpelling, optionsWithSecrets, withoutUnusedParts } from '../../options/environment.ts';
 import type { Flag } from '../../options/flags.ts';
+import { losesDataAtExit } from '../../options/memory-only.ts';
 import { checkOpenOptions, isOneMachine, type OpenOptions, withKeptName } from '../../options/open.ts';
 import { expandStatefulSet } from '../../options/stateful-set.ts';
 import { DEFAULT_NAME, OPTIONS } from '../../options/table.ts';
@@ -73,7 +74,8 @@ async function withMadeUpName(options: OpenOptions): Promise<OpenOptions> {
 }
 
 /** Refuses flags that lack another one. `open()` would refuse most of them too, but with the names of its options. */
-function checkFlags({ name, replica, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
+function checkFlags(options: OpenOptions): void {
+  const { name, replica, peers, listen, secret, tls, resp, backup } = options;
   const isPeer = peers !== undefined || listen !== undefined;
   if (hasNames(peers) && name === undefined && !replica) throw new UsageError('--peers needs --name');
   if (!isPeer && resp === undefined)
@@ -83,6 +85,11 @@ function checkFlags({ name, replica, peers, listen, secret, tls, resp, backup }:
     throw new UsageError('TLS for Redis clients needs --resp-tls-cert and --resp-tls-key');
   if (backup && backup.archive === undefined)
     throw new UsageError('the other --backup-* flags need --backup-archive');
+  if (losesDataAtExit(options)) {
+    throw new UsageError(
+      'a restart would lose all data: add --dir, or for a cache --max-memory and --max-memory-policy allkeys-lru. For tests, use `holdfast exec`',
+    );
+  }
   if (isPeer && secret === undefined && tls === undefined)
     warn('no secret and no TLS: every process that reaches the peer port can act as a peer');
 }

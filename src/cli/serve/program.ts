@@ -80,7 +80,7 @@ export function serve(): Command {
     .addHelpText(
       'after',
       examples(
-        'holdfast serve --resp-port 6379',
+        'holdfast serve --resp-port 6379 --dir data',
         'holdfast serve --name a --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600 --dir /var/lib/holdfast',
         'holdfast serve --resp-port 6379 --max-memory 2gb --max-memory-policy allkeys-lru',
         'holdfast serve --resp-port 6379 --dir data --console 7379',

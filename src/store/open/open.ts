@@ -18,13 +18,12 @@ import type { StoreEvents } from '../../status/events.ts';
 import { Health } from '../../status/health.ts';
 import { StoreEmitter } from '../monitoring/emitter.ts';
 import { Store } from '../store.ts';
-import { warnOfContainerStorage } from './container-storage.ts';
+import { checkLastingDirectory, warnOfContainerStorage } from './lasting-directory.ts';
 import { OpenPromise } from './open-promise.ts';
 import { checkPeerName } from './peer-name.ts';
 import { checkPermissions } from './permissions.ts';
 import { warnOfPrivateStore } from './private-store.ts';
 import { withRealDirectory } from './real-directory.ts';
-import { warnOfRelativePaths } from './relative-paths.ts';
 
 /** Loads the code for clusters only where it is needed. */
 async function peerEngine(
@@ -87,10 +86,12 @@ async function openRemote(options: OpenOptions): Promise<Store> {
  * is connected. With `redis`, the same methods run against Redis, Valkey or a Redis Cluster.
  *
  * @throws TypeError or RangeError for an unknown option or an invalid value. That includes an explicit `undefined` for an
- * option that protects data or access, such as `dir`, `secret` or `resp.password`.
+ * option that protects data or access, such as `dir`, `secret` or `resp.password`. With `NODE_ENV=production`, it also
+ * includes a relative `dir` that has no store yet.
  * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs` without progress, or `TIMEOUT` if this peer cannot catch up;
  * `IO` if the address or directory cannot be used; `FOREIGN` if the directory belongs to another cluster; `CORRUPT` if
- * a file in it is damaged and there are no other peers; `TLS` if a certificate or key cannot be used.
+ * a file in it is damaged and there are no other peers; `TLS` if a certificate or key cannot be used; `NOT_ALLOWED` in
+ * production if the only copy of a new store would be in a container without a volume.
  * @example
  * const store = await open({
  *   name: 'a',
@@ -113,7 +114,7 @@ export async function openStore(options: OpenOptions, isShared: boolean): Promis
     const checked = await withRealDirectory(given);
     checkPeerName(checked);
     warnOfPrivateStore(checked);
-    warnOfRelativePaths(options, checked);
+    checkLastingDirectory(options.dir, checked);
     const complete = await withSecretKeys(await withKeptName(checked));
     return openChecked(complete, { timeoutMs: checked.openTimeoutMs }, isShared);
   }).catch((error) => throwWithCaller(error, options?.signal));

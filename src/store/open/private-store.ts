@@ -1,5 +1,5 @@
 /** Warns if each process of an application would silently get its own store. */
-import cluster from 'node:cluster';
+import { isWorker } from '../../options/memory-only.ts';
 import type { CheckedOptions } from '../../options/open.ts';
 
 let hasWarned = false;
@@ -13,10 +13,8 @@ export function warnOfPrivateStore(checked: CheckedOptions): void {
 }
 
 function ofWorker({ replicated, clock }: CheckedOptions): string | undefined {
-  // In its fork mode, PM2 does not use `node:cluster`, but numbers the instances.
-  const isInstance = process.env.pm_id !== undefined && Number(process.env.NODE_APP_INSTANCE) > 0;
   // A store with the clock of a test is meant to be private.
-  if (replicated || clock !== undefined || !(cluster.isWorker || isInstance)) return undefined;
+  if (replicated || clock !== undefined || !isWorker(process.env)) return undefined;
   const problem =
     'this worker has opened a store in its own memory, so the other workers do not see its data';
   return `${problem}. To share one store, give all workers the same absolute path as the dir option, or in HOLDFAST_DIR`;

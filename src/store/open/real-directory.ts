@@ -18,7 +18,7 @@ export async function withRealDirectory(options: CheckedOptions): Promise<Checke
 }
 
 /** The end of the path may not exist yet. If it cannot be used, the attempt to create it reports why. */
-function realPathOf(path: string): string {
+export function realPathOf(path: string): string {
   const parent = dirname(path);
   const stats = attempt(() => statSync(path));
   if (stats === undefined) return parent === path ? path : join(realPathOf(parent), basename(path));

@@ -182,7 +182,10 @@ export const CHECKS = {
   },
 
   async 'holdfast serve refuses a command for --notify'() {
-    await rejects(holdfast('serve', '--resp-port=0', '--notify=page'), /--notify must be a URL on Windows/);
+    await rejects(
+      holdfast('serve', '--resp-port=0', '--max-memory-policy=allkeys-lru', '--notify=page'),
+      /--notify must be a URL on Windows/,
+    );
   },
 };
 

@@ -17,9 +17,12 @@ const USERS = `user app on >${PW} +@all`;
 async function serverOutput(files: Temporary): Promise<string> {
   const [port, aclFile] = [await freePort(), files.path('users.acl')];
   writeFileSync(aclFile, USERS);
-  const server = start(['serve', '--resp-port', String(port), '--acl-file', aclFile], {
-    HOLDFAST_RESP_PASSWORD: PW,
-  });
+  const server = start(
+    ['serve', '--resp-port', String(port), '--acl-file', aclFile, '--max-memory-policy', 'allkeys-lru'],
+    {
+      HOLDFAST_RESP_PASSWORD: PW,
+    },
+  );
   onTestFinished(() => void server.child.kill('SIGKILL'));
   await expect.poll(server.stdout, { timeout: 30_000 }).toContain('ready');
   writeFileSync(aclFile, `user app on ${PW}`);

@@ -163,9 +163,25 @@ test('a command receives a fault before the process exits, and no shell interpre
 });
 
 test('serve refuses an invalid URL without printing it, and an HTTP port in use', LONG, async () => {
-  const invalid = await run(['serve', '--resp-port', '0', '--notify', 'https://user:hunter2@']);
+  const invalid = await run([
+    'serve',
+    '--max-memory-policy',
+    'allkeys-lru',
+    '--resp-port',
+    '0',
+    '--notify',
+    'https://user:hunter2@',
+  ]);
   expect(invalid).toMatchObject({ exitCode: 2, stdout: '', stderr: expect.not.stringContaining('hunter2') });
-  const busy = await run(['serve', '--resp-port', '0', '--http-port', String((await webhook()).port)]);
+  const busy = await run([
+    'serve',
+    '--max-memory-policy',
+    'allkeys-lru',
+    '--resp-port',
+    '0',
+    '--http-port',
+    String((await webhook()).port),
+  ]);
   expect(busy).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('cannot listen for HTTP') });
 });
 

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { has, onOverlay } from '../../support/capabilities.ts';
-import { freePeers, temporaryDirectory } from '../../support/cluster.ts';
+import { freeAddress, freePeers, temporaryDirectory } from '../../support/cluster.ts';
 import { startProgram } from '../../support/program.ts';
 
 test.runIf(has('overlay mounts'))(
@@ -42,5 +42,37 @@ test.runIf(has('overlay mounts'))(
     expect(exitCode, stderr).toBe(0);
     const warned = [...stderr.matchAll(/HOLDFAST_NO_VOLUME.* data in (\S+), .* is lost .* on a volume/g)];
     expect(warned.map(([, dir]) => dir)).toEqual(endangered.map(({ dir }) => dir));
+  },
+);
+
+test.runIf(has('overlay mounts'))(
+  "production refuses a new store whose only copy would be on a container's own file system",
+  { timeout: 60_000 },
+  async () => {
+    using folder = temporaryDirectory();
+    const at = (path: string) => join(folder.path, 'root', path);
+    const accepted = [
+      { dir: at('existing') },
+      { dir: at('volume/new/data') },
+      { dir: at('tmp/new/data') },
+      { dir: at('archived'), backup: { archive: at('volume/archive') } },
+      { dir: at('peer'), name: 'a', peers: await freePeers(['a']) },
+    ];
+    // The image of `holdfast serve` sets `listen`, also for a single store.
+    const refused = [{ dir: at('new/data') }, { dir: at('listening'), listen: await freeAddress() }];
+    const program = `(async () => {
+      const { open } = require(${JSON.stringify(join(import.meta.dirname, '../../../dist/index.js'))});
+      await (await open({ dir: '${at('existing')}' })).close();
+      process.env.NODE_ENV = 'production';
+      for (const options of ${JSON.stringify([...accepted, ...refused])}) {
+        const report = ({ code }) => console.log(code, options.dir, fs.existsSync(options.dir));
+        await open(options).then((store) => store.close(), report);
+      }
+    })()`;
+    const volume = 'mkdir tmp volume && mount -t tmpfs tmpfs volume && mkdir volume/archive';
+    const line = onOverlay(folder.path, `${volume} && exec "$NODE" -e "$PROGRAM"`);
+    const env = { ...process.env, TMPDIR: at('tmp'), NODE: process.execPath, PROGRAM: program };
+    const { stdout, stderr } = await startProgram('sh', ['-c', line], { env }).ended;
+    expect(stdout, stderr).toBe(refused.map(({ dir }) => `NOT_ALLOWED ${dir} false\n`).join(''));
   },
 );

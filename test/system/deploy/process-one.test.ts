@@ -11,7 +11,7 @@ import { imageOf } from '../kubernetes/kubelet/images.ts';
 
 const UNSHARE = ['--user', '--map-root-user', '--pid', '--fork', '--kill-child'];
 const MAIN = join(ROOT, 'dist/cli/main.js');
-const SERVE = ['serve', '--resp-port', '0'];
+const SERVE = ['serve', '--max-memory-policy', 'allkeys-lru', '--resp-port', '0'];
 const EXIT_AFTER_SIGTERM = 143;
 
 const moduleOf = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
