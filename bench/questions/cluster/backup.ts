@@ -28,7 +28,7 @@ const EXTENTS: Readonly<Record<Size, Extent>> = {
 /** Verifies that uploads work. If they failed, backups would appear to cost nothing. */
 async function checkUploads({ servers, site }: Deployment): Promise<void> {
   const connection = servers.connection(site.names[0] ?? '');
-  const to = connection.kind === 'holdfast' ? connection.options.backup?.archive : undefined;
+  const to = connection.kind === 'holdfast' ? (connection.options.backup || undefined)?.archive : undefined;
   if (to === undefined) return;
   await until('the archive has a log object', async () =>
     readdirSync(to, { recursive: true, encoding: 'utf8' }).some((name) => /log.\d/.test(name)),
