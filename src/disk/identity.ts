@@ -616,9 +616,15 @@ export function rescueAdvice(dir: string): string {
 }
 
 function earlierRescueAdvice(path: string): string {
-  const [file, store, copy] = [path, `${path}-store`, join(`${path}-store`, RESCUE_FILE)].map(shellWord);
-  const command = `mkdir ${store} && mv ${file} ${copy} && holdfast recover ${store}`;
-  return `The earlier rescue file ${path} may have other writes. To make a separate store of it, run \`${command}\``;
+  const store = `${path}-store`;
+  const move = `mkdir ${shellWord(store)} && mv ${shellWord(path)} ${shellWord(join(store, RESCUE_FILE))}`;
+  return `The earlier rescue file ${path} may have other writes. ${separateStoreAdvice(store, move)}`;
+}
+
+/** Tells the operator how to read a rescue file in `dir` that no store will continue from. `first` is a command that puts it there. */
+export function separateStoreAdvice(dir: string, first?: string): string {
+  const command = `${first ? `${first} && ` : ''}holdfast recover ${shellWord(dir)} --ignore-archive`;
+  return `To make a separate store of it, run \`${command}\`. Do not give that store the backup option of the original, whose backups it could replace`;
 }
 
 /** Even logs that look intact may be older than the rescue file, and new writes would make the two diverge (rule S11). */

@@ -472,15 +472,16 @@ export class Peer {
   }
 
   #needsRescue(fault: Fault): boolean {
-    return isDamage(fault) && this.hasOnlyCopy && this.directory?.isInPlace === true && !this.#isOverwritten;
+    return isDamage(fault) && this.hasOnlyCopy && this.directory?.isInPlace === true;
   }
 
   /** Pending calls keep waiting meanwhile, because an unhandled rejection would end the process too. */
   async #rescue(fault: Fault): Promise<void> {
     const { dir = '' } = this.#options;
     const isInPlace = () => this.directory?.isInPlace === true;
-    const poll = () => this.link.call('rescue', dir);
-    this.#reportFault(await rescue(fault, { dir, clock: this.clock, isInPlace, poll }));
+    const isOverwritten = () => this.#isOverwritten;
+    const poll = (target: string) => this.link.call('rescue', target);
+    this.#reportFault(await rescue(fault, { dir, clock: this.clock, isInPlace, isOverwritten, poll }));
   }
 
   #reportFault({ code, message, isMoved, cause }: Fault): void {

@@ -3,15 +3,17 @@
  * It contains a snapshot of each shard, one after the other, and then a line of JSON that describes them.
  */
 
-import { closeSync, fstatSync, readSync } from 'node:fs';
+import { closeSync, createReadStream, fstatSync, readSync } from 'node:fs';
+import { link } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { attempt } from '../../base/bugs.ts';
 import { digestOf } from '../../base/digest.ts';
 import { parseJson } from '../../base/json-shape.ts';
+import { codeOf } from '../../base/kinds.ts';
 import { fileError, isPresent, newerFormat } from '../../disk/durable-file.ts';
 import { EARLIER_RESCUE, RESCUE_FILE, type StoredIdentity } from '../../disk/identity.ts';
 import { native } from '../../native/addon.ts';
-import { fsyncDirectory, removeLeftover, rename } from '../../platform/files.ts';
+import { fsyncDirectory, NO_LINKS, removeLeftover, rename } from '../../platform/files.ts';
 import { ofFile, writeAll } from '../../platform/new-file.ts';
 import { openPrivate, openPrivateSync } from '../../platform/private-files.ts';
 import type { EntryId } from '../../raft/types.ts';
@@ -81,12 +83,21 @@ export function* readRescued(dir: string, shard?: RescuedShard): Generator<Buffe
   }
 }
 
-/** Gives the rescue file, if there is one, a name that no later rescue replaces. */
+/**
+ * Gives the rescue file, if there is one, a second name that no later rescue replaces. If it lost its first name, a crash
+ * before the new file has that name would let the store start from its older logs.
+ */
 async function keepEarlier(dir: string): Promise<void> {
   const path = rescuePath(dir);
   if (!isPresent(path)) return;
   const kept = join(dir, `${EARLIER_RESCUE}${Math.floor(native.wallMs())}`);
-  await ofFile(path, () => rename(path, kept).then(() => fsyncDirectory(dir)));
+  await ofFile(path, async () => {
+    await link(path, kept).catch((error) => {
+      if (!NO_LINKS.includes(codeOf(error) ?? '')) throw error;
+      return writeChunks(createReadStream(path), kept);
+    });
+    await fsyncDirectory(dir);
+  });
 }
 
 /** Options of {@link writeRescue}. */

@@ -12,7 +12,6 @@ import { fileError, freeBytesOf } from '../../disk/durable-file.ts';
 import { type Identity, shardDirectory } from '../../disk/identity.ts';
 import { native } from '../../native/addon.ts';
 import { retryWhileInUse } from '../../net/address-in-use.ts';
-import { replaceLostWatermark } from '../damage/lost-watermark.ts';
 import type { WorkerSetup } from '../protocol.ts';
 import { type BytesAfter, DiskLog, type StoredLog } from '../shard/log-storage.ts';
 import type { ReplicatedLog } from '../shard/replicated-log.ts';
@@ -58,10 +57,6 @@ export async function preparePromotion(
   standby: RunningStandby,
 ): Promise<Prepared> {
   const { dir = '', listen } = settings;
-  for (const { shard } of shards) {
-    const log = standby.logOf(shard);
-    if (log) await replaceLostWatermark(dir, shard, { index: log.applied, term: log.term(log.applied) ?? 0 });
-  }
   const identity = standby.openIdentity(settings);
   if (identity?.bootstrap === undefined)
     throw new HoldfastError('FOREIGN', `${dir} belongs to no cluster; open the store again`);

@@ -13,7 +13,7 @@ function waitFor(progressAt: (polls: number) => RescueProgress, isInPlace = true
     clock.pass(10_000);
     return progressAt(clock.now() / 10_000);
   };
-  return rescue(FAULT, { dir: 'data', clock, poll, isInPlace: () => isInPlace });
+  return rescue(FAULT, { dir: 'data', clock, poll, isOverwritten: () => false, isInPlace: () => isInPlace });
 }
 
 test('a slow rescue may finish', async () => {

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type HoldfastError, type OpenOptions, open, type Store } from 'holdfast';
 import { checkRdb } from 'holdfast/rdb';
 import { describe, expect, test, vi } from 'vitest';
-import { readRescue } from '../../../dist/cluster/damage/rescue-file.js';
+import { readRescue, writeRescue } from '../../../dist/cluster/damage/rescue-file.js';
 import { readIdentity } from '../../../dist/disk/identity.js';
 import { LogFile } from '../../../dist/disk/log-file.js';
 import { followAdvice } from '../../cli/advice.ts';
@@ -136,23 +136,28 @@ test.each([
   await expectKeys({ dir: workers.dir });
 });
 
-test.each(variants([['deleted', 'always']], [['truncated', 'everysec']]) as [keyof typeof HARMS, 'always'][])(
-  'a standby takes over a log whose watermark was %s just before a kill (%s)',
-  async (how, fsync) => {
-    await using workers = new Workers({ fsync });
-    const { dir } = workers;
-    const active = await workers.start();
-    {
-      await using standby = await open({ dir, fsync, on: { fault() {} } });
-      await fill(standby);
-      active.signal('SIGSTOP');
-      HARMS[how](join(dir, 'shard-0/watermark'));
-      await workers.end(active, 'kill');
-      await standby.set('promoted', 'v');
-    }
-    await expectKeys({ dir });
-  },
-);
+test('a lagging standby does not take over a log that has lost its watermark and its end', async () => {
+  await using workers = new Workers();
+  const { dir } = workers;
+  const [active, lagging, current] = [await workers.start(), await workers.start(), await workers.start()];
+  lagging.signal('SIGSTOP');
+  // This fills the socket's buffer, so the lagging standby gets none of the later writes.
+  await current.ask('call', 'SET', 'filler', 'x'.repeat(2_000_000));
+  cpSync(join(dir, 'shard-0'), `${dir}-shorter`, { recursive: true });
+  for (const key of KEYS) await current.ask('call', 'SET', key, 'v');
+  for (const worker of [current, active]) worker.signal('SIGSTOP');
+  rmSync(join(dir, 'shard-0'), { recursive: true });
+  renameSync(`${dir}-shorter`, join(dir, 'shard-0'));
+  HARMS.deleted(join(dir, 'shard-0/watermark'));
+  await workers.end(active, 'kill');
+  for (const worker of [lagging, current]) {
+    worker.signal('SIGCONT');
+    await untilFault(worker);
+    await workers.end(worker, 'kill');
+  }
+  await recover(dir);
+  await expectKeys({ dir });
+});
 
 test('a standby does not take a truncated log without a watermark for a complete one', async () => {
   await using workers = new Workers();
@@ -164,18 +169,29 @@ test('a standby does not take a truncated log without a watermark for a complete
 });
 
 test.each(['running', 'closing'])(
-  'a %s store stops when a backup of another store is copied over its files',
+  'a %s store saves its memory and stops when a backup of another store is copied over its files',
   async (phase) => {
     await using workers = new Workers();
     const { dir } = workers;
     await open({ dir: `${dir}-backup` }).then((other) => fill(other).finally(() => other.close()));
     const faults: string[] = [];
-    await using store = await open({ dir, on: { fault: ({ message }) => faults.push(message) } });
+    const backup = { archive: `${dir}-archive` };
+    mkdirSync(backup.archive);
+    await using store = await open({
+      dir,
+      backup,
+      on: { emptyArchive() {}, fault: ({ message }) => faults.push(message) },
+    });
+    await fill(store, 'own');
     execFileSync('cp', ['-r', `${dir}-backup/.`, dir]);
     if (phase === 'closing') await store.close();
     await expect.poll(() => faults, SOON).toEqual([expect.stringContaining('copy the backup again')]);
     await expect(store.set('k', 'lost')).rejects.toThrow();
     await store.close();
+    expect(existsSync(join(dir, 'rescue'))).toBe(false);
+    await followAdvice(faults.join(), 'holdfast recover');
+    const rescued = readdirSync(dir).filter((name) => name.startsWith('rescued-'));
+    await expectKeys({ dir: join(dir, ...rescued), on: { backupFailed() {} } }, 'own');
     rmSync(dir, { recursive: true });
     execFileSync('cp', ['-r', `${dir}-backup/.`, dir]);
     await expectKeys({ dir });
@@ -357,6 +373,19 @@ describe('a rescue file', () => {
     await followAdvice(message, 'mkdir');
     const earlier = readdirSync(dir).filter((name) => name.startsWith('earlier-rescue-'));
     await expectKeys({ dir: join(dir, ...earlier) }, 'rescued');
+  });
+
+  test('keeps its name until the next one is in place', async () => {
+    await using workers = new Workers();
+    const { dir } = workers;
+    await crash(workers, deleteSegments(workers));
+    const before = readRescue(dir) ?? expect.fail();
+    const snapshots = [{ entryId: { index: 1, term: 1 }, chunks: [Buffer.from('x')] }];
+    const onProgress = () => rmSync(join(dir, 'rescue-draft'));
+    await expect(
+      writeRescue(dir, before, snapshots, { includesEarlier: false, onProgress }),
+    ).rejects.toThrow();
+    expect(readRescue(dir)).toEqual(before);
   });
 
   test('that cannot be written is reported by the fault', async () => {
