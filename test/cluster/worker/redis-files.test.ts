@@ -14,6 +14,8 @@ import { redisVersion, startRedis } from '../../support/redis.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
 
+const TIMERS = { electionTimeoutMs: 7_000 };
+
 function newVolume(): string {
   const { path, remove } = temporaryDirectory();
   onTestFinished(remove);
@@ -64,7 +66,22 @@ test('is refused by a peer with the command that seeds its cluster', async () =>
   const dir = newVolume();
   await writeRedisDump(dir);
   const options = { dir, name: 'a', peers: await freePeers(['a', 'b', 'c']), openTimeoutMs: 10_000 };
-  await followAdvice(await refusalOf(options), 'holdfast recover');
+  const message = await refusalOf(options);
+  expect(message).toMatch(/If the cluster already has its data, move these files out.*holdfast recover/);
+  expect(await refusalOf({ ...options, timers: TIMERS })).not.toContain('holdfast recover');
+  await followAdvice(message, 'holdfast recover');
+  await using store = await open(options);
+  expect(await store.get('k')).toBe('v');
+});
+
+test('is refused with an import that keeps the timers of the store', async () => {
+  const dir = newVolume();
+  await writeRedisDump(dir);
+  const options = { dir, timers: TIMERS };
+  const message = await refusalOf(options);
+  await followAdvice(message, 'mkdir');
+  await (await open(options)).close();
+  await followAdvice(message, 'holdfast rdb restore');
   await using store = await open(options);
   expect(await store.get('k')).toBe('v');
 });
