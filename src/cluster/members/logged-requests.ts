@@ -22,6 +22,8 @@ interface Part {
 interface Joined extends LoggedRequest {
   seq: number;
   offset: number;
+  /** Whether that part never reached the log, so that no earlier entry needs to be searched. */
+  isLost: boolean;
   /** From the end of the request backwards. */
   readonly pieces: Buffer[];
 }
@@ -33,21 +35,22 @@ export class EntryRequests {
   constructor(payload: Uint8Array) {
     this.#requests = loggedRequestsOf(payload).flatMap((request) => {
       const { offset = 0, total = 0, bytes = request.resp } = partOf(request) ?? {};
-      return offset + bytes.length < total ? [] : { ...request, offset, pieces: [bytes] };
+      return offset + bytes.length < total ? [] : { ...request, offset, isLost: false, pieces: [bytes] };
     });
     this.addEarlier(payload);
   }
 
   /** Whether a long request is missing parts. The caller then passes the preceding entries to {@link addEarlier}. */
   get isIncomplete(): boolean {
-    return this.#requests.some(({ offset }) => offset > 0);
+    return this.#requests.some(isSearching);
   }
 
   /** Takes missing parts from an earlier entry. Entries must be passed from the newest to the oldest. */
   addEarlier(payload: Uint8Array): void {
-    const incomplete = this.#requests.filter(({ offset }) => offset > 0);
+    const incomplete = this.#requests.filter(isSearching);
     if (incomplete.length === 0) return;
-    const earlier = new Map(loggedRequestsOf(payload).map((one) => [`${one.session}/${one.seq}`, one]));
+    const logged = loggedRequestsOf(payload);
+    const earlier = new Map(logged.map((one) => [`${one.session}/${one.seq}`, one]));
     for (const request of incomplete) {
       while (request.offset > 0) {
         const part = partOf(earlier.get(`${request.session}/${request.seq - 1}`));
@@ -56,16 +59,20 @@ export class EntryRequests {
         request.offset = part.offset;
         request.seq--;
       }
+      // A session numbers its requests in order, so the search has passed the place of the missing part.
+      request.isLost = logged.some(({ session, seq }) => session === request.session && seq < request.seq);
     }
   }
 
-  /** Returns the commands of each request. A request whose first parts are no longer in the log appears as its last part. */
+  /** Returns the commands of each client request. A request whose first parts are no longer in the log appears as its last part. */
   commands(): Buffer[][][] {
-    return this.#requests.map(({ offset, pieces, resp }) =>
-      commandsOf(offset > 0 ? resp : Buffer.concat(pieces.toReversed())),
+    return this.#requests.flatMap(({ offset, pieces, resp }) =>
+      clientRequestsOf(offset > 0 ? resp : Buffer.concat(pieces.toReversed())),
     );
   }
 }
+
+const isSearching = ({ offset, isLost }: Joined): boolean => offset > 0 && !isLost;
 
 function partOf(request: LoggedRequest | undefined): Part | undefined {
   if (!request?.resp.subarray(0, PART_PREFIX.length).equals(PART_PREFIX)) return undefined;
@@ -73,12 +80,19 @@ function partOf(request: LoggedRequest | undefined): Part | undefined {
   return bytes && { offset: Number(String(offset)), total: Number(String(total)), bytes };
 }
 
-function commandsOf(resp: Buffer): Buffer[][] {
-  return decodeCommands(resp).flatMap((argv) => {
-    // A store that follows Redis logs a batch of its commands as `HOLDFAST.FOLLOW expected next RUN requests`.
-    const isBatch = nameOf(argv) === 'HOLDFAST.FOLLOW' && argv[4] !== undefined;
-    return (isBatch ? decodeCommands(argv[4] as Buffer) : [argv]).map(unwrapped);
-  });
+/** Returns the client requests that one logged request stands for, each as a list of commands. */
+function clientRequestsOf(resp: Buffer): Buffer[][][] {
+  const commands = decodeCommands(resp).map(unwrapped);
+  if (commands.some(recordsOptions)) return [];
+  // A store that follows Redis logs a batch of its commands as `HOLDFAST.FOLLOW expected next RUN requests`.
+  const batches = commands.flatMap((argv) => (nameOf(argv) === 'HOLDFAST.FOLLOW' && argv[4]) || []);
+  if (batches.length === 0) return [commands];
+  return batches.flatMap((batch) => decodeCommands(batch)).map((argv) => [unwrapped(argv)]);
+}
+
+/** Whether the store itself has logged this command, to record the options of `open()`. */
+function recordsOptions(argv: readonly Buffer[]): boolean {
+  return nameOf(argv) === 'HOLDFAST.CONFIG' && nameOf(argv, 1) === 'OPTIONS';
 }
 
 function unwrapped(argv: Buffer[]): Buffer[] {
