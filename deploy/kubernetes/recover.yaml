@@ -19,7 +19,12 @@ spec:
         - name: recover
           image: holdfast:0.2.0
           args: [recover, /data/store, --name, holdfast-0, --secret-file, /etc/holdfast/secret]
-          # Set the same archive as in holdfast.yaml, and the Job will reject a survivor that is far behind it.
+          # If the store has backups, the Job reads its archive, and rejects a survivor that is far behind it. So it
+          # needs the same credentials as the peers: their service account, or their AWS_ACCESS_KEY_ID and
+          # AWS_SECRET_ACCESS_KEY in this optional Secret. If the archive is lost too, add --ignore-archive to `args`.
+          envFrom:
+            - secretRef: { name: holdfast-aws, optional: true }
+          # A directory that only release 0.1.0 has run does not know its archive:
           # env:
           #   - { name: HOLDFAST_BACKUP_ARCHIVE, value: 's3://holdfast-backups/NAMESPACE' }
           #   - { name: HOLDFAST_BACKUP_REGION, value: eu-west-1 }
