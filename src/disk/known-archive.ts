@@ -22,7 +22,8 @@ export interface KnownArchive {
   readonly region?: string | undefined;
 }
 
-const KNOWN_ARCHIVE = objectOf<KnownArchive>({
+/** The shape of the file. */
+export const KNOWN_ARCHIVE = objectOf<KnownArchive>({
   logId: string,
   archive: string,
   endpoint: optional(string),
@@ -41,8 +42,8 @@ export function readKnownArchive(dir: string): KnownArchive | undefined {
 /** Whether a store without a {@link KnownArchive} has had the `backup` option. Release 0.1.0 did not record the location. */
 export function mayHaveArchive(dir: string, { origin }: BootstrapRecord): boolean {
   if (readJson(dir, FILE) === NONE) return false;
-  // A store that was restored with `backup.readOnly` has an origin, but no claim.
-  if (origin !== undefined) return origin.claim !== undefined;
+  // A store that was restored with `backup.readOnly` has no claim, but may have been given its own archive later.
+  if (origin?.claim !== undefined) return true;
   return readJson(dir, 'store-options')?.inForce?.backup !== undefined;
 }
 

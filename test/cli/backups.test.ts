@@ -7,6 +7,7 @@ import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { Archive } from '../../dist/cluster/archive/archive.js';
+import { grantIdOf } from '../../dist/cluster/archive/one-writer.js';
 import { openStorage } from '../../dist/cluster/archive/storage/index.js';
 import { followAdvice } from '../cli/advice.ts';
 import { run, startInTest } from '../cli/run-cli.ts';
@@ -344,12 +345,13 @@ test('an archive that is emptied while its owner keeps uploading is reported, an
   // The rest of the history is what the owner uploads before it notices the loss.
   for (const name of ['archive-id', 'timelines']) rmSync(join(archive.path, name), { recursive: true });
   const problem = async () => (await store.status()).backup?.error?.message ?? '';
-  await expect.poll(problem, PATIENT).toContain('is no longer there');
+  await expect.poll(problem, PATIENT).toContain('although history/ has backups');
   await followAdvice(await problem(), 'holdfast backups take-over');
   await expect.poll(() => archive.events.emptyArchive.length, PATIENT).toBe(2);
   await step(store, 'second');
   await store.close();
   expect(archive.names(/^timelines\/\d+$/)).toEqual(['timelines/00000002']);
+  expect(await backups(archive, 'verify')).toContain('a restore would succeed');
   await using restored = await archive.open();
   expect(await restored.get('step')).toBe('second');
 });
@@ -391,7 +393,19 @@ test('list finds a command in every form that the log has for it', async () => {
 
 test('an empty location is refused, and stays empty', async () => {
   using archive = new TestArchive();
-  expect(await refused(archive, 'take-over', '--cluster', '0'.repeat(32))).toContain('contains no backups');
+  const id = grantIdOf({ newest: undefined }, '0'.repeat(32));
+  expect(await refused(archive, 'take-over', '--cluster', id)).toContain('contains no backups');
+});
+
+test('take-over --new-archive replaces neither an archive nor its lost id', async () => {
+  using archive = new TestArchive();
+  await archive.open().then((store) => step(store, 'first').finally(() => store.close()));
+  const takeOver = ['take-over', '--cluster', grantIdOf({ newest: undefined }, '0'.repeat(32))];
+  expect(await refused(archive, ...takeOver, '--new-archive')).toContain('has backups');
+  for (const name of ['archive-id', 'timelines']) rmSync(join(archive.path, name), { recursive: true });
+  expect(await refused(archive, ...takeOver)).toContain('timelines/00000001 is missing');
+  expect(await backups(archive, ...takeOver, '--new-archive')).toContain('may then become unreadable');
+  expect(archive.names(/archive-id/)).toEqual([]);
 });
 
 test('holdfast recover refuses a survivor that is older than the archive, unless the loss is accepted', async () => {

@@ -5,7 +5,6 @@ import { rethrowBug } from '../../base/bugs.ts';
 import { messageOf } from '../../base/kinds.ts';
 import { printable } from '../../base/printable.ts';
 import { Archive } from '../../cluster/archive/archive.ts';
-import { folders, names } from '../../cluster/archive/layout.ts';
 import { archiveError, problemOf, unlessDamaged } from '../../cluster/archive/objects.ts';
 import { grantIdOf, isGrantId } from '../../cluster/archive/one-writer.ts';
 import { probe } from '../../cluster/archive/probe.ts';
@@ -22,7 +21,6 @@ import {
 } from '../../cluster/backup/tools/moments.ts';
 import { Verification, type Verified } from '../../cluster/backup/tools/verify.ts';
 import { systemIo } from '../../cluster/shard/platform.ts';
-import { bucketOf } from '../../options/archive-location.ts';
 import { archiveArguments } from '../../options/backup.ts';
 import { EXIT, UsageError } from '../common/failure.ts';
 import { printLine } from '../common/output.ts';
@@ -32,6 +30,8 @@ import { type ArchiveFlags, mayRun, withArchive, withStorage } from './run.ts';
 
 const RESTART_EMPTY =
   'Now stop all peers, move their directories aside, and start them again. They will restore this state.';
+
+const COPY_COMMAND = "Copy the command from the store's latest error, or from `holdfast status`";
 
 const UPLOADS_BEGIN =
   'If it is running, its uploads begin within three upload intervals. Check that with `holdfast backups list`.';
@@ -207,46 +207,44 @@ export async function rewindCommand(archive: string | undefined, flags: MomentFl
   printLine(lines.join('\n'));
 }
 
+function refuseMistypedId(id: string): void {
+  if (isGrantId(id)) return;
+  throw new UsageError(
+    `--cluster ${id} is mistyped, or is not the id from a take-over command. ${COPY_COMMAND}`,
+  );
+}
+
 /** Throws if no store could use a grant for this id, because the operator would wait for its uploads in vain. */
 function refuseUselessGrant({ all, present }: Timelines, id: string): void {
-  const remedy = "Copy the command from the store's latest error, or from `holdfast status`";
-  if (!isGrantId(id))
-    throw new UsageError(`--cluster ${id} is mistyped, or is not the id from a take-over command. ${remedy}`);
+  refuseMistypedId(id);
   const ended = all.find(
     ({ timeline: newest }) =>
       newest !== present.timeline && id === grantIdOf({ newest }, newest.owner?.clusterId ?? ''),
   );
   if (ended !== undefined)
     throw archiveError(
-      `--cluster ${id} was valid only for timeline ${ended.timeline.number}, which has been superseded. If the store still reports an error: ${remedy}`,
+      `--cluster ${id} was valid only for timeline ${ended.timeline.number}, which has been superseded. If the store still reports an error: ${COPY_COMMAND}`,
     );
 }
 
-/**
- * B1: allows a cluster to begin a new archive in a directory that has lost its old one. Resolves to false if the location
- * has backups, or is a bucket, where a store needs no permission.
- */
-function grantEmptyDirectory(
-  archive: string | undefined,
-  flags: ArchiveFlags & { cluster: string },
-): Promise<boolean> {
-  return withStorage('reading', archive, flags, async (storage, options) => {
-    if (bucketOf(options.archive) !== undefined || (await storage.list(folders.timelines)).length > 0)
-      return false;
-    const objects = await new Archive(storage, { ...options, mustExist: false, readOnly: false }).open(true);
-    return objects.putJson(names.grant(1, flags.cluster), {});
-  });
+/** The flags of `holdfast backups take-over`. */
+interface TakeOverFlags extends ArchiveFlags {
+  cluster: string;
+  newArchive?: boolean;
+}
+
+async function grantNewArchive(archive: string | undefined, flags: TakeOverFlags): Promise<void> {
+  refuseMistypedId(flags.cluster);
+  const hasLeftovers = await withStorage('reading', archive, flags, (storage, options) =>
+    new Archive(storage, { ...options, mustExist: false, readOnly: false }).grantNewArchive(flags.cluster),
+  );
+  const leftovers = hasLeftovers ? ' The remaining objects in history/ may then become unreadable.' : '';
+  printLine(`Cluster ${flags.cluster} may now begin a new archive here.${leftovers}\n${UPLOADS_BEGIN}`);
 }
 
 /** Allows a cluster to begin the next timeline. */
-export async function takeOverCommand(
-  archive: string | undefined,
-  flags: ArchiveFlags & { cluster: string },
-): Promise<void> {
-  if (isGrantId(flags.cluster) && (await grantEmptyDirectory(archive, flags)))
-    return printLine(
-      `This directory has no backups. Cluster ${flags.cluster} may now begin a new archive in it.\n${UPLOADS_BEGIN}`,
-    );
+export async function takeOverCommand(archive: string | undefined, flags: TakeOverFlags): Promise<void> {
+  if (flags.newArchive) return grantNewArchive(archive, flags);
   const lines = await withArchive('reading', archive, { ...flags, acceptsLoss: true }, async (timelines) => {
     const { clusterId } = timelines.present.timeline.owner ?? {};
     if (clusterId && [clusterId, grantIdOf({ newest: undefined }, clusterId)].includes(flags.cluster))

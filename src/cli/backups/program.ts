@@ -140,6 +140,7 @@ function rewind(): Command {
 function takeOver(): Command {
   return onArchive('take-over', "let a cluster that has data upload to another cluster's archive")
     .requiredOption('--cluster <id>', 'id of that cluster, as its error message shows it', clusterId)
+    .option('--new-archive', 'let it begin again in a directory whose archive is lost for good')
     .addHelpText('after', examples('holdfast backups take-over --cluster 5f0c1d6e8a7b49c2b3d4e5f60718293a'))
     .action(async (archive, options) => (await import('./commands.ts')).takeOverCommand(archive, options));
 }

@@ -1,5 +1,6 @@
 /** Common code of the commands for an archive. */
 
+import { performance } from '../../base/timers.ts';
 import { Archive } from '../../cluster/archive/archive.ts';
 import { silenceLeftMs } from '../../cluster/archive/one-writer.ts';
 import { openStorage } from '../../cluster/archive/storage/index.ts';
@@ -59,7 +60,7 @@ export async function withStorage<T>(
 ): Promise<T> {
   const options = await asUsage(() => storageOptionsOf(archive, flags));
   return runTool({ verb, path: options.archive }, async (watched) => {
-    const storage = withRetries(await openStorage(options), watched.signal);
+    const storage = withRetries(await openStorage(options), watched.signal, performance);
     watched.signal.addEventListener('abort', () => storage.close());
     try {
       watched.signal.throwIfAborted();

@@ -29,7 +29,7 @@ import {
   type ShardProgress,
   type Timeline,
 } from './layout.ts';
-import { listManifests } from './manifest-listing.ts';
+import { forgetListings, listManifests } from './manifest-listing.ts';
 import { archiveDamage, archiveError, Objects, problemOf, unlessDamaged, withRemedy } from './objects.ts';
 import { type ArchiveState, grantIdOf } from './one-writer.ts';
 import { probe } from './probe.ts';
@@ -115,7 +115,7 @@ export type NewManifest = Omit<Manifest, 'shards'> & {
 export type ManifestResult = 'stored' | 'overtaken' | 'foreign';
 
 /** The methods of an {@link Archive}, which may run on another thread. */
-export type ArchiveCalls = Omit<Archive, 'open'>;
+export type ArchiveCalls = Omit<Archive, 'open' | 'grantNewArchive'>;
 
 /** An archive. Methods reject with `IO` if a retry can succeed, and with `ARCHIVE` if an operator has to act. */
 export class Archive {
@@ -186,18 +186,21 @@ export class Archive {
    * Reads which process holds the archive's write lease, and whether `holdfast backups take-over` was run for
    * `clusterId`. Writes nothing to an existing archive. See {@link open} for `isServing`.
    *
-   * @param isExpected - Whether the caller's store has had an archive here. An empty location is then left empty, and
-   *   has an empty `archiveId`.
+   * @param isExpected - Whether the caller's store has had an archive here. A location without an id then has an empty
+   *   `archiveId`, and gets a new one only from a running store that has permission (rules B1 and B11).
    */
   async readState(clusterId?: string, isServing = false, isExpected = false): Promise<ArchiveState> {
+    const root = this.#objects('');
     if (isExpected && (await this.#findIdentity()) === undefined) {
-      this.#checkMayBeEmpty();
-      return { archiveId: '', newest: undefined, isGranted: false };
+      const isGranted = await hasGrant(root, undefined, clusterId);
+      const hasLeftovers = (await root.lostTimeline(0)) !== undefined;
+      if (!isGranted || !isServing) return { archiveId: '', newest: undefined, isGranted, hasLeftovers };
+      await root.putJson(names.archive, { format: FORMAT, id: this.#newId() });
     }
     const objects = await this.open(isServing);
     const found = await objects.newestTimeline();
     if (found === undefined) {
-      const isGranted = isExpected && (await hasGrant(objects, undefined, clusterId));
+      const isGranted = isExpected && (await hasGrant(root, undefined, clusterId));
       return { archiveId: objects.id, newest: undefined, isGranted };
     }
     const { timeline: newest, storedAtMs } = found;
@@ -211,6 +214,21 @@ export class Archive {
       renewedAtMs: manifest?.storedAtMs ?? storedAtMs,
       isGranted,
     };
+  }
+
+  /**
+   * B1: allows a cluster to begin a new archive where it has lost its old one. Creates no id, which is up to the running
+   * store (rule B11). Resolves to whether the location has backups that the new id will make unreadable.
+   */
+  async grantNewArchive(grantId: string): Promise<boolean> {
+    const root = this.#objects('');
+    if ((await this.#storage.list(folders.timelines)).length > 0)
+      throw archiveError(
+        `${root.location} has backups, so no new archive can begin there. If the store still reports an error, copy the command from its latest one`,
+      );
+    const hasLeftovers = (await root.lostTimeline(0)) !== undefined;
+    await root.putJson(names.grant(1, grantId), {});
+    return hasLeftovers;
   }
 
   /**
@@ -431,6 +449,7 @@ export class Archive {
 
   /** Rejects if the storage has changed so that a restore would be refused, or that nothing can be deleted. */
   async checkStorage(nowMs: number): Promise<void> {
+    forgetListings(this.#storage);
     // While deletions are denied, this step fails, so that probes do not pile up.
     const left = (await this.#storage.list(folders.probes)).filter(
       ({ storedAtMs }) => storedAtMs < nowMs - ABANDONED_MS,

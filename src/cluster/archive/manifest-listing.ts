@@ -23,3 +23,8 @@ export async function listManifests(
   lowest.set(key, listed[0]?.number ?? 0);
   return listed;
 }
+
+/** Makes the next listings complete. A delayed put can store a manifest below the first one, which must be deleted too. */
+export function forgetListings(storage: ObjectStorage): void {
+  lowestNumbers.delete(storage);
+}

@@ -32,6 +32,8 @@ export interface ArchiveState {
   readonly damage?: string | undefined;
   /** When the archive's write lease was last renewed, or else when its newest backups began, by the storage's clock. */
   readonly renewedAtMs?: number;
+  /** Whether a location that has lost its id and its timeline records still has backup objects. */
+  readonly hasLeftovers?: boolean;
   /** Whether an operator has run `holdfast backups take-over` to let the caller's cluster write to this archive. */
   readonly isGranted: boolean;
 }

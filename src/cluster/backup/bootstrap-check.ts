@@ -21,6 +21,7 @@ import type { ArchiveWait, Failure } from '../protocol.ts';
 import type { RollCallArchive } from '../roll-call/roll-call.ts';
 import type { Network } from '../transport.ts';
 import type { Ownership } from './ownership.ts';
+import { whyMissing } from './ownership-messages.ts';
 import { type BackupPeers, SAME_ARCHIVE } from './peers.ts';
 import { needsOperator, Task, type TaskDeps } from './task.ts';
 
@@ -54,7 +55,10 @@ export interface BootstrapCheckDeps extends TaskDeps {
   readonly clock: Pick<Clock, 'now'>;
   readonly network: Pick<Network, 'bootstrap'>;
   readonly peers: BackupPeers;
-  readonly ownership: Pick<Ownership, 'archiveId' | 'failure' | 'state' | 'verdict' | 'watch' | 'invalidate'>;
+  readonly ownership: Pick<
+    Ownership,
+    'archiveId' | 'failure' | 'state' | 'verdict' | 'watch' | 'invalidate' | 'isExpected'
+  >;
   /** Faults the store. With `isOutdated`, a process that is still opening discards its cluster and starts again. */
   readonly fail: (failure: Failure, isOutdated?: boolean) => void;
 }
@@ -267,10 +271,15 @@ export class BootstrapCheck implements RollCallArchive {
    * normally what was committed one manifest before the newest.
    */
   async #readFloor(shard: ShardId, isEmpty: boolean): Promise<Pick<Floor, 'entryId' | 'progress'>> {
-    const { archive, network } = this.#deps;
+    const { archive, network, options, ownership } = this.#deps;
     const { clusterId, ancestors = [], origin } = network.bootstrap ?? {};
     const start = origin?.restored && { index: 0, term: origin.restored.term };
-    const { archiveId, newest, manifest, damage } = await archive.readState();
+    const { isExpected } = ownership;
+    const state = await archive.readState(isExpected ? clusterId : undefined, false, isExpected);
+    const { archiveId, newest, manifest, damage, isGranted } = state;
+    // B1: an unmounted volume hides the archive, which may be far ahead of this log.
+    if (isExpected && newest === undefined && !isGranted)
+      throw archiveError(whyMissing(options, state, clusterId ?? ''));
     // `holdfast recover` gives the cluster a new id, but it only starts backing up under that id once all shards work.
     // Until then, its backups carry one of its former ids (`ancestors`), so accept those too.
     const isOwn = [clusterId, ...ancestors].includes(newest?.owner?.clusterId ?? '');

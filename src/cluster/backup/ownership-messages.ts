@@ -29,10 +29,14 @@ export function whyNotBegun(
   return `${text} This is expected during a rollout that changes backup.archive, and ends with it. If none is in progress: ${SAME_ARCHIVE}`;
 }
 
-/** Returns the message for a directory that has had this store's archive, and is empty now. */
+/** Returns the message for a directory that has had this store's archive, and has no timeline now. */
 export function whyMissing(options: CheckedBackupOptions, state: ArchiveState, clusterId: string): string {
-  const text = `nothing is uploaded to ${options.archive}, because this store's archive is no longer there. Mount its volume`;
-  return `${text}. If the archive is lost for good, ${takeOverCommand(options, state, clusterId)} to begin a new one there`;
+  // A store keeps uploading briefly after an unmount, so leftover objects do not prove that the volume is mounted.
+  const reason = state.hasLeftovers
+    ? 'its archive-id and timelines/ are no longer there, although history/ has backups. Put them back from a copy of the archive, or check that its volume is still mounted'
+    : "this store's archive is no longer there. Mount its volume";
+  const takeOver = takeOverCommand(options, state, clusterId, ' --new-archive');
+  return `nothing is uploaded to ${options.archive}, because ${reason}. If the archive is lost for good, ${takeOver} to begin a new one there`;
 }
 
 /** Returns the message for a process whose archive has the same id as `peer`'s, but is missing its newest manifest. */
@@ -109,6 +113,11 @@ export function howToChoose(why: Continued): string {
 const replacing = (takeOver: string): string =>
   `To replace the backup with the data of this store, stop the other one if it runs, and ${takeOver}`;
 
-function takeOverCommand(options: CheckedBackupOptions, state: ArchiveState, clusterId: string): string {
-  return `run \`holdfast backups take-over ${archiveArguments(options)} --cluster ${grantIdOf(state, clusterId)}\``;
+function takeOverCommand(
+  options: CheckedBackupOptions,
+  state: ArchiveState,
+  clusterId: string,
+  flags = '',
+): string {
+  return `run \`holdfast backups take-over ${archiveArguments(options)} --cluster ${grantIdOf(state, clusterId)}${flags}\``;
 }

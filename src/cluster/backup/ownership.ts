@@ -170,15 +170,18 @@ export class Ownership {
    * B1: whether this store has had an archive in the directory `backup.archive`. If that directory is empty now, its
    * volume is probably not mounted, and a new archive in the mount point would be on the disk that it has to outlive.
    */
-  get #isExpected(): boolean {
+  get isExpected(): boolean {
     const { options, network } = this.#deps;
     const known = this.#known;
     const isSame = known?.archive === options.archive && known.logId === network.bootstrap?.logId;
     return isSame && bucketOf(options.archive) === undefined;
   }
 
-  #isMissing({ newest, isGranted }: ArchiveState): boolean {
-    return newest === undefined && !isGranted && this.#isExpected;
+  /** Whether the last read has found no archive where one {@link isExpected}, and no new one can begin there yet. */
+  get isMissing(): boolean {
+    const state = this.#state;
+    if (state === undefined || state.newest !== undefined) return false;
+    return this.isExpected && (!state.isGranted || state.archiveId === '');
   }
 
   /** Records the archive once this cluster owns it. After a failure, the next read tries again. */
@@ -208,7 +211,7 @@ export class Ownership {
     const verdict = this.verdict;
     const bootstrap = network.bootstrap;
     if (state === undefined || verdict === undefined || bootstrap === undefined) return undefined;
-    if (this.#isMissing(state)) return whyMissing(options, state, bootstrap.clusterId);
+    if (this.isMissing) return whyMissing(options, state, bootstrap.clusterId);
     if (state.newest === undefined) return whyNotBegun(options, peers, state.archiveId);
     const ahead = this.#hasMissedManifest && peers.aheadOf(this.target, this.manifestNumber);
     if (ahead) return whyNotShared(options, ahead.name);
@@ -268,7 +271,7 @@ export class Ownership {
     const { target, manifestNumber: before = 0 } = this;
     const { manifestNumber: seenByPeer = 0 } = peers.aheadOf(target, this.manifestNumber) ?? {};
     const isServing = this.#deps.shards()?.haveBeenLed;
-    const state = await archive.readState(clusterId, isServing, this.#isExpected).catch((error) => {
+    const state = await archive.readState(clusterId, isServing, this.isExpected).catch((error) => {
       this.watch.interrupt();
       this.isAbsent = tagOf(error) === 'noArchive';
       throw error;
@@ -349,7 +352,7 @@ export class Ownership {
       const grant = names.grant(target.timeline + 1, grantIdOf(state, bootstrap.clusterId));
       return () => this.#deps.archive.discard([grant]);
     }
-    if (verdict?.kind !== 'begin' || this.#isMissing(state)) return undefined;
+    if (verdict?.kind !== 'begin' || this.isMissing) return undefined;
     const isReady =
       shards.haveBeenLed && (state.newest !== undefined || this.#doVotersAgree(state.archiveId));
     return verdict.start !== 'snapshots' || isReady

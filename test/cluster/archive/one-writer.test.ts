@@ -8,6 +8,7 @@ import { Archive, type NewManifest } from '../../../src/cluster/archive/archive.
 import { folders, NO_ENTRY, names, type Timeline } from '../../../src/cluster/archive/layout.ts';
 import { type Claimant, descends, grantIdOf, judge } from '../../../src/cluster/archive/one-writer.ts';
 import { openStorage } from '../../../src/cluster/archive/storage/index.ts';
+import { withRetries } from '../../../src/cluster/archive/storage/retrying.ts';
 import { Timelines } from '../../../src/cluster/archive/timelines.ts';
 import { Ownership } from '../../../src/cluster/backup/ownership.ts';
 import { BackupPeers } from '../../../src/cluster/backup/peers.ts';
@@ -183,6 +184,39 @@ it('a renewal lists only the manifests that may still exist, unless those are lo
   rmSync(join(options.archive, names.manifest(1, 6)));
   writeFileSync(join(options.archive, names.manifest(1, 1)), first);
   expect((await archive.readState()).manifest?.number).toBe(1);
+});
+
+it('a manifest below the listed ones is deleted after the hourly check', async () => {
+  const { archive, options, renew } = await ownedArchive();
+  for (let count = 0; count < 4; count++) await renew();
+  writeFileSync(join(options.archive, names.manifest(1, 1)), 'a delayed put');
+  await archive.checkStorage(0);
+  await renew();
+  expect(readdirSync(join(options.archive, folders.manifest(1)))).toHaveLength(1);
+});
+
+it('a missing archive is reported as missing, and can be begun again, also with mustExist', async () => {
+  const { storage, options } = await ownedArchive();
+  for (const name of readdirSync(options.archive)) rmSync(join(options.archive, name), { recursive: true });
+  const archive = new Archive(storage, { ...options, mustExist: true });
+  const clusterId = '0'.repeat(32);
+  expect(await archive.readState(clusterId, true, true)).toMatchObject({ archiveId: '', isGranted: false });
+  await archive.grantNewArchive(grantIdOf({ newest: undefined }, clusterId));
+  expect(await archive.readState(clusterId, false, true)).toMatchObject({ archiveId: '', isGranted: true });
+  expect((await archive.readState(clusterId, true, true)).archiveId).not.toBe('');
+});
+
+it('the tools retry a timeout only once', async () => {
+  const { storage } = await ownedArchive();
+  let nowMs = 0;
+  const list = vi.spyOn(storage, 'list').mockImplementation(async () => {
+    nowMs += 20_000;
+    throw new HoldfastError('IO', 'no reply');
+  });
+  await expect(
+    withRetries(storage, new AbortController().signal, { now: () => nowMs }).list(''),
+  ).rejects.toThrow('no reply');
+  expect(list).toHaveBeenCalledTimes(2);
 });
 
 it('a process waiting for the writer polls once per interval, and writes one probe', async () => {

@@ -1,5 +1,5 @@
 /** What a roll call learns from the archive (rule B6). Uses a manual clock, because the rules span seconds to hours. */
-import { rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { rethrowBug } from '../../../src/base/bugs.ts';
@@ -38,7 +38,7 @@ async function survivor(to: string, recoveries = 0) {
   await archive.put(archiveId, names.log({ timeline: 1, shard: 0 }, facts), new Uint8Array());
   const seen = { nowMs: 0, failure: '', outage: undefined as (() => Promise<never>) | undefined };
   const readState = archive.readState.bind(archive);
-  archive.readState = (clusterId) => seen.outage?.() ?? readState(clusterId);
+  archive.readState = (...args) => seen.outage?.() ?? readState(...args);
   let present = bootstrap;
   for (let i = 0; i < recoveries; i++) present = recoveredBootstrap(present, []);
   const clock = { now: () => seen.nowMs };
@@ -58,6 +58,7 @@ async function survivor(to: string, recoveries = 0) {
       state: await archive.readState(),
       verdict: { kind: 'restore' },
       watch: new WriterWatch(clock),
+      isExpected: true,
       invalidate() {},
     },
     onChange: () => {},
@@ -74,6 +75,15 @@ describe('a cluster that was recovered twice before starting a timeline', () => 
     const { check } = await survivor(dir.path, 2);
     await expect.poll(() => check.isBehind(0, NO_ENTRY), PATIENT).toBe(true);
   });
+});
+
+it('an unmounted volume counts as an unreadable archive, and stays empty', async () => {
+  using dir = temporaryDirectory();
+  const { check } = await survivor(dir.path);
+  for (const name of readdirSync(dir.path)) rmSync(join(dir.path, name), { recursive: true });
+  await expect.poll(() => check.isBehind(0, SOME), PATIENT).toBeDefined();
+  expect(check.whyUnread(0, SOME)).toContain('Mount its volume');
+  expect(readdirSync(dir.path)).toEqual([]);
 });
 
 it('a restore into a newer release keeps the cluster version of the archive', async () => {

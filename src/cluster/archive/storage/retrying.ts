@@ -5,15 +5,24 @@ import type { ObjectStorage } from './storage.ts';
 
 /** The pauses between the attempts of one request. S3 expects its clients to retry a 500 or 503 with backoff. */
 const PAUSES_MS = [100, 200, 400, 800, 1_600, 3_200];
+/** A failure that takes this long is probably a timeout, which is retried only once. */
+const SLOW_MS = 10_000;
 
 /** Returns a storage that retries transient failures. Every request of an {@link ObjectStorage} is idempotent. */
-export function withRetries(storage: ObjectStorage, signal: AbortSignal): ObjectStorage {
+export function withRetries(
+  storage: ObjectStorage,
+  signal: AbortSignal,
+  clock: { now(): number },
+): ObjectStorage {
   const retried = async <T>(request: () => Promise<T>): Promise<T> => {
+    let slowFailures = 0;
     for (const pauseMs of PAUSES_MS) {
+      const startedMs = clock.now();
       try {
         return await request();
       } catch (error) {
-        if (codeOf(error) !== 'IO') throw error;
+        if (clock.now() - startedMs >= SLOW_MS) slowFailures++;
+        if (codeOf(error) !== 'IO' || slowFailures > 1) throw error;
       }
       await within(deferred().promise, pauseMs, { signal });
     }
