@@ -135,7 +135,8 @@ function withheldSettings(role: Applicant['role'], before: Settings, after: Sett
 }
 
 function evictsMore(before: Settings, after: Settings): boolean {
-  const [was, is] = [evictionOf(before), evictionOf(after)];
+  const was = evictionOf(before);
+  const is = evictionOf(after);
   return is.aboveBytes < was.aboveBytes || is.lastingKeysAboveBytes < was.lastingKeysAboveBytes;
 }
 

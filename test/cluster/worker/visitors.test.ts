@@ -20,6 +20,7 @@ const peer = new Peer({
   platform: processPeerPlatform,
   lostData: false,
   onEvent: (event) => event.event === 'refused' && problems.push(event.code),
+  onOptionsCompared: () => {},
   onUnsafeClose: () => {},
   onNotUploaded: () => {},
   onDamageLeft: () => {},

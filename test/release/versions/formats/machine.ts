@@ -212,6 +212,7 @@ export const auxFields: Sample = {
       payloadOf(
         1,
         'HOLDFAST.CONFIG set-max-intset-entries 7',
+        'HOLDFAST.CONFIG options 1 maxmemory 1073741824',
         'EVAL return(7) 0',
         // The two spaces enclose the previous position, which is empty.
         'HOLDFAST.FOLLOW  position',
@@ -232,6 +233,7 @@ export const auxFields: Sample = {
     return {
       isDropped,
       setting: new Map(native.settings(machine.id)).get('set-max-intset-entries'),
+      options: Object.fromEntries(native.appliedOptions(machine.id)),
       script: next.get('holdfast-eval'),
       upstream: next.get('holdfast-upstream'),
       saved: await consistencyOfFile(join(dir.path, 'saved')),
