@@ -69,13 +69,12 @@ describe('a symbolic link', () => {
     },
   );
 
-  test('can be the archive itself, and may then be removed', async () => {
+  test('can be the archive itself', async () => {
     using root = temporaryDirectory();
     const { to } = await forge();
     fs.symlinkSync(to, join(root.path, 'link'));
     const storage = await openStorage({ archive: join(root.path, 'link') });
     await storage.put('a/1', BYTES);
-    fs.unlinkSync(join(root.path, 'link'));
     expect(await storage.get('a/1')).toEqual(BYTES);
     await storage.delete(['a/1']);
     expect(await storage.list('a/')).toEqual([]);

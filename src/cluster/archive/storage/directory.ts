@@ -1,20 +1,14 @@
 /** An archive in a directory, which is usually a volume that all peers have mounted. Each object is a file. */
 import { randomUUID } from 'node:crypto';
 import type { Dirent, Stats } from 'node:fs';
-import { link, lstat, opendir, realpath, rmdir, stat, unlink } from 'node:fs/promises';
+import { link, lstat, opendir, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { logBug, rethrowBug } from '../../../base/bugs.ts';
 import { tagged } from '../../../base/error-tags.ts';
 import { HoldfastError } from '../../../base/errors.ts';
 import { codeOf, isError, messageOf } from '../../../base/kinds.ts';
 import { Headroom } from '../../../disk/log-headroom.ts';
-import {
-  fsyncDirectory,
-  isSameFile,
-  NO_LINKS,
-  retryWhileBusy,
-  unlinkOpenFile,
-} from '../../../platform/files.ts';
+import { fsyncDirectory, NO_LINKS, retryWhileBusy, unlinkOpenFile } from '../../../platform/files.ts';
 import {
   isGranted,
   linkText,
@@ -65,8 +59,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
  * Rule I8: the directory itself may be a symbolic link, but each method refuses a link below it.
  */
 export class DirectoryStorage implements ObjectStorage {
-  #root: string;
-  #isResolved = false;
+  readonly #root: string;
   readonly #calls: Calls;
   readonly #listedMax: number;
   /** The wake-up callbacks of the steps that are waiting for a thread, oldest first. */
@@ -78,8 +71,6 @@ export class DirectoryStorage implements ObjectStorage {
     this.#listedMax = listedMax;
     this.#root = root;
     this.#calls = new Calls(root, timeoutMs);
-    // The first request of a standby may come long after the link is gone.
-    this.#step('resolve the path', async () => {}).catch(logBug);
   }
 
   async put(name: string, bytes: Uint8Array): Promise<boolean> {
@@ -279,7 +270,6 @@ export class DirectoryStorage implements ObjectStorage {
     return this.#calls.run(action, async (call) => {
       await this.#takeThread(call.signal);
       try {
-        if (!this.#isResolved) await this.#resolveRoot();
         return await retryWhileBusy(() => work(call), call.signal);
       } catch (error) {
         rethrowBug(error);
@@ -289,21 +279,6 @@ export class DirectoryStorage implements ObjectStorage {
         this.#passOnThread();
       }
     });
-  }
-
-  /**
-   * Resolves the symbolic links in the root once. Deploy tools link a shared archive into each release folder, and later
-   * delete that folder while its processes are still running. If the root cannot be used yet, the request reports why.
-   */
-  async #resolveRoot(): Promise<void> {
-    try {
-      const real = await realpath(this.#root);
-      // `/proc/PID/root` leads into another container, but reads as a link to the root of this one.
-      if (isSameFile(await stat(this.#root), await stat(real))) this.#root = real;
-      this.#isResolved = true;
-    } catch (error) {
-      rethrowBug(error);
-    }
   }
 
   async #takeThread(signal: AbortSignal): Promise<void> {
