@@ -18,7 +18,6 @@ import { errorOfLine } from '../../resp/codec/reply.ts';
 import type { Client, ServerContext } from '../client.ts';
 import type { SnapshotFile, SnapshotOptions, WantedPosition } from '../distribution.ts';
 import { activityId } from '../statistics.ts';
-import { hasOmittedExpiry, refuseFieldExpiries } from './field-expiries.ts';
 
 const TICK_MS = 1_000;
 /** An idle stream gets a `PING` after this number of ticks. */
@@ -102,16 +101,9 @@ export class RedisReplicaLink {
     if (this.#phase !== 'preparing' && offset <= this.#offset) this.#reader?.acknowledge(offset);
   }
 
-  /** False for tools that want only a file, or only watch the stream. */
-  get #keepsData(): boolean {
-    return !this.#options.isRdbOnly && this.#options.only === undefined;
-  }
-
   async #serve(): Promise<void> {
     const { isRdbOnly } = this.#options;
     await this.#server.distribution.prepareSnapshot(this.#server, this.#options);
-    if (this.#keepsData && !this.#options.hasFieldExpiries)
-      await refuseFieldExpiries(this.#server.keyspaces, this.#closed.signal);
     this.#closed.signal.throwIfAborted();
     const newId = randomBytes(20).toString('hex');
     if (isRdbOnly) {
@@ -220,8 +212,6 @@ export class RedisReplicaLink {
     // Replicas skip empty lines before the snapshot.
     if (this.#phase === 'preparing') connection.push('\n');
     else if (isSilent || this.#reader?.read(this.#offset) === null) connection.destroy();
-    // The replica reconnects, and is told the reason.
-    else if (this.#keepsData && hasOmittedExpiry(this.#server.keyspaces)) connection.destroy();
     else if (this.#phase === 'stream' && ++this.#idleTicks === PING_TICKS) {
       native.backlogSend(activityId(this.#server), ['PING']);
     }

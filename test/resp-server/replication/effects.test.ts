@@ -1,5 +1,5 @@
 /** After any writes, a real replica has the same data. `HOLDFAST_FUZZ_RUNS` sets the number of random batches. */
-import { open, type Store } from 'holdfast';
+import { open } from 'holdfast';
 import type { Redis } from 'ioredis';
 import { describe, expect, test } from 'vitest';
 import { native } from '../../../dist/native/addon.js';
@@ -12,7 +12,6 @@ import { IS_LONG, repetitions, variants } from '../../support/effort.ts';
 import { SeededRandom } from '../../support/random.ts';
 import { kindOf, redisVersion, SERVERS } from '../../support/redis.ts';
 import { ask, infoOf } from '../ask.ts';
-import { RawClient } from '../raw-client.ts';
 import { library, PATIENT, RESP, replicaOf } from './support.ts';
 
 const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? repetitions(4, 15));
@@ -118,14 +117,6 @@ function sendBatch(client: Redis, next: () => Request, random: SeededRandom): Pr
   );
 }
 
-const REFUSAL = /-NOMASTERLINK .* would never expire .* restore an RDB file/;
-
-/** Returns the reply to a replica that has not declared a version. */
-async function refusalOf(store: Store): Promise<string> {
-  using client = await RawClient.connect(store.respAddress);
-  return await client.ask(['PSYNC', '?', '-1']);
-}
-
 for (const program of SERVERS) {
   const version = redisVersion(program);
   const major = Number.parseInt(version ?? '', 10);
@@ -174,25 +165,16 @@ for (const program of SERVERS) {
       expect(await idsOf(replica.target)).toEqual(['4-0', '7-0', '8-0']);
     });
 
-    test('removes expired hash fields, and has the other expiries or is refused', async () => {
+    test('removes expired hash fields, and has the other expiries or is reported', async () => {
       await using store = await open(RESP);
-      await using replica = await replicaOf(store, program);
-      await replica.caughtUp();
       for (const length of [3, 5000]) {
         await store.hset(`h${length}`, Object.fromEntries(Array.from({ length }, (_, i) => [`f${i}`, i])));
         await store.call('HEXPIRE', `h${length}`, 9000, 'FIELDS', 1, 'f1');
       }
-      if (hasFieldExpiries) {
-        await using late = await replicaOf(store, program);
-        expect(await refusalOf(store)).toMatch(REFUSAL);
-        await late.expectEqual();
-        expect((await infoOf(replica.source)).sync_full).toBe('2');
-      } else {
-        await expect
-          .poll(() => infoOf(replica.target), PATIENT)
-          .toMatchObject({ master_link_status: 'down' });
-        expect(await refusalOf(store)).toMatch(REFUSAL);
-      }
+      await using replica = await replicaOf(store, program);
+      expect(await replica.caughtUp()).toEqual(
+        hasFieldExpiries ? 1 : expect.stringContaining('would never expire'),
+      );
       await replica.source.restore('copy', 0, await replica.source.dumpBuffer('h3'));
       if (hasFieldExpiries) await replica.expectEqual();
       for (const key of ['h3', 'h5000', 'copy']) await store.call('HPEXPIRE', key, 5, 'FIELDS', 1, 'f1');
