@@ -125,13 +125,18 @@ function withheldSettings(role: Applicant['role'], before: Settings, after: Sett
   const hasHistory = before['backup-archive'] !== '';
   const prunesMore =
     hasHistory && Number(after['backup-retention-ms']) < Number(before['backup-retention-ms']);
-  // A script must not make the application beside it refuse writes.
-  const addsLimit = role === 'standby' && before.maxmemory === '0' && after.maxmemory !== '0';
+  // A script must neither make the application beside it refuse writes, nor remove its limit.
+  const isForActive = role === 'standby' && !onlyRaisesLimit(before, after);
   return [
     // Both wait, because a cache whose new limit applied without its policy would refuse writes.
-    ...(addsLimit || evictsMore(before, after) ? (['maxmemory', 'maxmemory-policy'] as const) : []),
+    ...(isForActive || evictsMore(before, after) ? (['maxmemory', 'maxmemory-policy'] as const) : []),
     ...(prunesMore ? (['backup-retention-ms'] as const) : []),
   ];
+}
+
+function onlyRaisesLimit(before: Settings, after: Settings): boolean {
+  const isSamePolicy = before['maxmemory-policy'] === after['maxmemory-policy'];
+  return isSamePolicy && before.maxmemory !== '0' && Number(after.maxmemory) > Number(before.maxmemory);
 }
 
 function evictsMore(before: Settings, after: Settings): boolean {

@@ -86,6 +86,16 @@ test('a standby never adds a limit, also before the first record', () => {
   }
 });
 
+test.each<[OpenOptions, isApplied: boolean]>([
+  [{ maxMemory: 1_001 }, true],
+  [{ maxMemory: 999 }, false],
+  [{ maxMemory: 0 }, false],
+  [{ maxMemoryPolicy: 'volatile-lru' }, false],
+])('a standby can only raise the limit: %j', (options, isApplied) => {
+  const { applied } = changeOf(storeWith({ maxMemory: 1_000 }), options, { role: 'standby' });
+  expect(applied).toEqual(isApplied ? settingsOf(options) : {});
+});
+
 test('letters in another order are not pending, and a read-only archive is no setting', () => {
   const state = storeWith({}, { 'notify-keyspace-events': 'AKE' });
   expect(pendingSettings(settingsOf({ notifyKeyspaceEvents: 'KEAx' }), state)).toEqual([]);

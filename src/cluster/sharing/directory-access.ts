@@ -29,6 +29,7 @@ import { IDENTITY_FILE } from '../../disk/needed-files.ts';
 import { native } from '../../native/addon.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../net/address.ts';
 import type { CheckedOptions } from '../../options/open.ts';
+import { SETTING_NAMES, SETTINGS } from '../../options/settings.ts';
 import { warnIfRootCreatesStore } from '../../platform/ownership.ts';
 import { removeLeftRdbFiles } from '../../platform/temporary-files.ts';
 import { type Clock, processClock } from '../clock.ts';
@@ -89,8 +90,16 @@ export class DirectoryAccess {
     this.#platform = platform;
     this.presence = platform.presence(dir);
     this.presence.isVisitor = settings.isVisitor === true;
-    const { storeOptions, storeSecrets } = settings;
-    this.options = new OptionWatch(this.presence, storeOptions, storeSecrets, listener, platform.clock);
+    const { storeOptions, storeSecrets, givenSettings } = settings;
+    const given = SETTING_NAMES.flatMap((name) => (name in givenSettings ? SETTINGS[name].option : []));
+    this.options = new OptionWatch(
+      this.presence,
+      storeOptions,
+      storeSecrets,
+      listener,
+      platform.clock,
+      given,
+    );
   }
 
   get isLocked(): boolean {

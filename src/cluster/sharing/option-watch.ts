@@ -13,6 +13,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import { attempt } from '../../base/bugs.ts';
 import {
   boolean,
+  listOf,
   objectOf,
   optional,
   parseJson,
@@ -56,6 +57,8 @@ interface Published {
   /** Whether the process has finished opening, and so can be handed the directory lock. */
   readonly isOpen: boolean;
   readonly proofs?: SecretProofs | undefined;
+  /** The remembered options that the process has passed. Unlike `options`, this includes explicit defaults. */
+  readonly given?: readonly string[] | undefined;
 }
 
 /** The content of {@link RECORD_FILE}. */
@@ -73,6 +76,7 @@ const PUBLISHED = objectOf<Published>({
   process: string,
   options: STORE_OPTIONS,
   isOpen: boolean,
+  given: optional(listOf(string)),
   proofs: optional(objectOf<SecretProofs>({ publicKey: string, macs: recordOf(recordOf(string)) })),
 });
 const OPTION_RECORD = objectOf<OptionRecord>({ options: STORE_OPTIONS, inForce: STORE_OPTIONS });
@@ -125,12 +129,13 @@ export class OptionWatch {
     secrets: StoreSecrets,
     listener: OptionListener,
     clock: Clock,
+    given: readonly string[] = [],
   ) {
     this.#dir = presence.dir;
     this.#presence = presence;
     this.#clock = clock;
     this.#listener = listener;
-    this.#own = { process: presence.label, options, isOpen: false };
+    this.#own = { process: presence.label, options, isOpen: false, given };
     if (Object.keys(secrets).length > 0) this.#prover = attempt(() => new SecretProver(secrets));
     this.#proveTo([]);
   }
@@ -153,7 +158,9 @@ export class OptionWatch {
 
   /** Whether `name` is an option that the store remembers, and that the process with the lock does not set (rule D8). */
   isOmittedByActive(name: string): boolean {
-    return !isCompared(name) && this.#active !== undefined && !(name in this.#active.options);
+    if (isCompared(name) || this.#active === undefined) return false;
+    const { options, given = Object.keys(options) } = this.#active;
+    return !given.includes(name);
   }
 
   /** Returns the line that this process writes to the lock file while it has the lock. */

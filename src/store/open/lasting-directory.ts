@@ -25,7 +25,8 @@ export function checkLastingDirectory(given: OpenOptions['dir'], storage: Storag
   const { dir } = storage;
   if (dir === undefined || process.env.NODE_ENV !== 'production' || !isNew(dir)) return;
   const refusal = `in production, holdfast does not create a store in ${dir}`;
-  if (isRelative(given)) {
+  // A peer with an empty directory copies the data, and a store with an archive restores it. Recovery relies on both.
+  if (isRelative(given) && !hasOtherCopy(storage)) {
     throw new TypeError(
       `${refusal}, because dir is the relative path '${given}', and a process with another working directory would start empty. ` +
         'Set dir to an absolute path that a deploy does not replace',
@@ -61,11 +62,14 @@ const isNew = (dir: string): boolean => attempt(() => storeFiles(dir))?.length =
 const isRelative = (path: unknown): boolean =>
   typeof path === 'string' && !isAbsolute(path) && !URL.canParse(path);
 
-function lacksVolume(dir: string, { peers = [], isDiscovered, backup }: Storage): boolean {
+function hasOtherCopy({ peers = [], isDiscovered, backup }: Storage): boolean {
   // Without the option `peers`, the list has only this process, without an address.
   const hasPeers = isDiscovered || peers.some(({ address }) => address !== '');
-  if (hasPeers || (backup && !backup.readOnly)) return false;
-  return isOnOverlay(nearestExisting(dir)) && !isTemporary(dir);
+  return hasPeers || backup?.readOnly === false;
+}
+
+function lacksVolume(dir: string, storage: Storage): boolean {
+  return !hasOtherCopy(storage) && isOnOverlay(nearestExisting(dir)) && !isTemporary(dir);
 }
 
 function nearestExisting(path: string): string {

@@ -109,6 +109,13 @@ test('the application applies its options beside a worker without them, also tho
   }
 });
 
+test('a standby leaves an explicit default of the active process alone', async () => {
+  await using workers = new Workers();
+  await workers.start({ notifyKeyspaceEvents: '' });
+  await using standby = await open({ dir: workers.dir, notifyKeyspaceEvents: 'Ex' });
+  expect(await settingsOf(standby)).toEqual({ notifyKeyspaceEvents: ' (option)' });
+});
+
 test('a reload raises the limit although a worker without it gets the lock', async () => {
   await using workers = new Workers();
   const old = await workers.start(cache(8));

@@ -64,7 +64,7 @@ export const STRING_FIELDS = {
     'address addresses by connectedVoters copies from givenUp host leader localAddress name peer placement process reachedAt rows to voters without writer zone',
   chosenByUsers: 'archive channels commands endpoint path pattern region unusedArchive user',
   onlyDisplayed:
-    'command damage detail error failure line lost message option optionDifferences page progress reason remedy title value values waitsFor warning whyNoCommitPage',
+    'command damage detail error failure given line lost message option optionDifferences page progress reason remedy title value values waitsFor warning whyNoCommitPage',
 };
 
 export type JsonSample = readonly [format: string, value: unknown];
