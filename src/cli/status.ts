@@ -179,11 +179,11 @@ function archiveLines(cluster: ClusterStatus): string[] {
     });
 }
 
-/** Returns a line with the settings that are not at their default. */
+/** Returns a line with the settings that are not at their default. The archive has its own line. */
 function settingsLines(cluster: ClusterStatus): string[] {
   const settings = bestInformed(cluster).find((status) => status.settings)?.settings ?? [];
   const texts = settings
-    .filter(({ source }) => source !== 'default')
+    .filter(({ name, source }) => source !== 'default' && name !== 'backup.archive')
     .map(({ name, value, source }) => `${name} ${value || 'none'} (${source})`);
   return texts.length === 0 ? [] : [printable(`settings: ${texts.join('; ')}`)];
 }

@@ -142,7 +142,7 @@ test('operators see that the archive is empty, goes away and returns', LONG, asy
 
 test('a command receives a fault before the process exits, and no shell interprets it', LONG, async () => {
   using temporary = temporaryDirectory();
-  const dir = join(temporary.path, `'"$(touch injected)"'`);
+  const dir = join(temporary.path, `'"\`touch injected\`"'`);
   const file = (name: string) => join(temporary.path, name);
   const command = `cd ${temporary.path}; cat > input; until [ -e continue ]; do sleep 0.05; done; printf '%s\\n' > arguments`;
   const peer = started(['serve', '--dir', dir, '--resp-port', '0', '--http-port', '0', '--notify', command]);
