@@ -159,8 +159,8 @@ impl<M: Machine> ShardLog<M> {
         self.proposing.checked_at = time.now;
         self.proposing.evict_at = match room.as_ref().filter(|room| room.needs_more) {
             Some(room) if room.eviction.is_some() => time.now,
-            // A slow read has locked the keys.
-            Some(_) => time.now + CLOCK_CHECK_MS_MAX,
+            // A slow read has locked the keys, or it is the turn of another shard.
+            Some(_) => time.now + EVICTION_INTERVAL_MS,
             None => NEVER,
         };
         let holds_requests = room.as_ref().is_some_and(|room| room.holds_requests);

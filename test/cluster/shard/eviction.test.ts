@@ -1,6 +1,7 @@
 /** Peers with a memory limit: a key that the leader evicts is removed on every peer. */
 import { open, type Store } from 'holdfast';
 import { expect, test } from 'vitest';
+import { repliesOf } from '../../resp-server/raw-client.ts';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 
 const MIB = 1024 * 1024;
@@ -124,4 +125,43 @@ test('evict the oldest keys of all shards, and not the new ones of the busy shar
   for (const key of JOBS) await store.set(key, PAGE);
   expect(await store.exists(JOBS)).toBeGreaterThan(0.8 * JOBS.length);
   expect(await store.dbsize()).toBeLessThan((17 * MIB) / PAGE.length);
+});
+
+/** Resolves once the store has at most `most` keys, and the evictions in flight have been applied. */
+async function keysAfterEviction(store: Store, most: number): Promise<number> {
+  await expect.poll(() => store.dbsize(), { timeout: 30_000 }).toBeLessThanOrEqual(most);
+  for (let round = 0; round < 3; round++) await Promise.all(keysOf('none', 64).map((key) => store.del(key)));
+  return store.dbsize();
+}
+
+test('evict little more than the excess after the limit is lowered', { timeout: 60_000 }, async () => {
+  await using cluster = await TestCluster.open({
+    shards: 4,
+    maxMemory: 64 * MIB,
+    maxMemoryPolicy: 'allkeys-random',
+    resp: { port: 0 },
+  });
+  const store = await cluster.leader(0);
+  await Promise.all(keysOf('page', 320).map((key) => store.set(key, 'p'.repeat(100_000))));
+  expect((await repliesOf(store.respAddress?.port, 'CONFIG SET maxmemory 8mb'))[0]).toBe('+OK');
+  expect(await keysAfterEviction(store, 84)).toBeGreaterThan(60);
+});
+
+test('evict about one large value for each new one, and not one in each shard', {
+  timeout: 60_000,
+}, async () => {
+  using dir = temporaryDirectory();
+  await using store = await open({
+    dir: dir.path,
+    shards: 16,
+    maxMemory: 32 * MIB,
+    maxMemoryPolicy: 'allkeys-random',
+  });
+  const value = 'v'.repeat(1_000_000);
+  const counts: number[] = [];
+  for (const key of keysOf('large', 42)) {
+    await store.set(key, value);
+    counts.push(await store.dbsize());
+  }
+  expect(Math.min(...counts.slice(32), await keysAfterEviction(store, 33))).toBeGreaterThan(27);
 });

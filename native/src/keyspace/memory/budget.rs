@@ -9,7 +9,7 @@ mod partial;
 use crate::keyspace::SEGMENTS;
 use crate::keyspace::cron;
 use crate::keyspace::memory::access::Tracking;
-use crate::keyspace::memory::shares::Siblings;
+use crate::keyspace::memory::shares::{InFlight, Siblings};
 use crate::keyspace::table::stripe::Stripe;
 use crate::sync::Mutex;
 use std::sync::Arc;
@@ -132,6 +132,7 @@ pub struct Budget {
     total: Arc<Count>,
     own: Count,
     pub(super) siblings: Arc<Mutex<Siblings>>,
+    pub(super) in_flight: InFlight,
     /// See [`Budget::add_overdue`].
     pub(in crate::keyspace) overdue: AtomicUsize,
 }
@@ -153,6 +154,7 @@ impl Budget {
             total: Arc::default(),
             own: Count::default(),
             siblings: Arc::default(),
+            in_flight: InFlight::default(),
             overdue: AtomicUsize::new(0),
         };
         budget.set_limit(limit);

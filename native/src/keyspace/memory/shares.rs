@@ -10,6 +10,7 @@ use crate::keyspace::registry::Registered;
 use crate::keyspace::{Entry, Keyspace, SEGMENTS, segment_of};
 use crate::random::Rng;
 use std::cmp::Reverse;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 /// The number of keys that stand for a shard, and how many of them come from one segment.
@@ -19,6 +20,50 @@ const SEGMENT_SAMPLES: usize = 2;
 const BEST_DIVISOR: usize = 16;
 /// How long the shares are reused. Sampling all shards for each log entry would cost more than its writes.
 const REUSE_NS: u64 = 10_000_000;
+/// How long victims count as in flight at most. A leader that is deposed makes no further plan that would replace them.
+const IN_FLIGHT_NS: u64 = 2_000_000_000;
+
+/// The victims of a shard's last plan. The memory may still include them, but no other shard has to evict for them.
+#[derive(Debug, Default)]
+pub(super) struct InFlight {
+    bytes: AtomicUsize,
+    until_ns: AtomicU64,
+}
+
+impl InFlight {
+    pub(super) fn set(&self, bytes: usize, now_ns: u64) {
+        self.bytes.store(bytes, Ordering::Relaxed);
+        self.until_ns.store(now_ns + IN_FLIGHT_NS, Ordering::Relaxed);
+    }
+
+    fn bytes(&self, now_ns: u64) -> usize {
+        match now_ns < self.until_ns.load(Ordering::Relaxed) {
+            true => self.bytes.load(Ordering::Relaxed),
+            false => 0,
+        }
+    }
+}
+
+/// The fraction of the common excess that a shard has to evict.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Share {
+    own: usize,
+    all: usize,
+    /// The bytes that the other shards that this process leads are already evicting.
+    pub(super) in_flight: usize,
+}
+
+impl Share {
+    pub(super) fn of(self, bytes: usize) -> usize {
+        (bytes as u128 * self.own as u128).div_ceil(self.all.max(self.own).max(1) as u128) as usize
+    }
+
+    /// Returns a share in proportion to the memory of the shard, whatever its keys are.
+    pub(super) fn by_memory(self, budget: &Budget) -> Share {
+        let (own, all) = (budget.own(), budget.used());
+        Share { own, all, ..self }
+    }
+}
 
 /// The keyspaces that share a limit.
 #[derive(Debug, Default)]
@@ -75,8 +120,10 @@ impl Registered {
 impl Keyspace {
     /// Returns the part of the excess that this shard has to evict. Returns `None` if there is nothing to divide: the limit
     /// holds, no other shard shares it, or no shard has a key to evict.
-    pub(super) fn share_of_excess(&self, budget: &Budget) -> Option<usize> {
-        let excess = Some(self.evictable_excess()).filter(|&bytes| bytes > 0)?;
+    pub(super) fn share_of_excess(&self, budget: &Budget) -> Option<Share> {
+        if self.evictable_excess() == 0 {
+            return None;
+        }
         let mut siblings = budget.siblings.lock();
         if siblings.shards.len() < 2 {
             return None;
@@ -85,11 +132,16 @@ impl Keyspace {
         if now_ns >= siblings.valid_until_ns {
             siblings.resample(budget.limit().policy, now_ns);
         }
-        let is_own = |shard: Arc<Registered>| std::ptr::eq(&shard.keyspace, self);
-        let mut shards = siblings.shards.iter();
-        let (_, own) = shards.find(|(shard, _)| shard.upgrade().is_some_and(is_own))?;
-        let all: usize = siblings.shards.iter().map(|(_, weight)| weight).sum();
-        (all > 0).then(|| (excess as u128 * *own as u128).div_ceil(all as u128) as usize)
+        let (mut own, mut all, mut in_flight) = (None, 0, 0);
+        for (registered, weight) in &siblings.shards {
+            all += weight;
+            match registered.upgrade() {
+                Some(shard) if std::ptr::eq(&shard.keyspace, self) => own = Some(*weight),
+                Some(shard) => in_flight += shard.keyspace.budget.in_flight.bytes(now_ns),
+                None => {}
+            }
+        }
+        own.filter(|_| all > 0).map(|own| Share { own, all, in_flight })
     }
 
     /// Called when this shard has run out of keys to evict. Returns whether any shard still has some.
