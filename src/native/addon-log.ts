@@ -221,6 +221,8 @@ export interface NativeLogCaller {
     continues: boolean,
     isPatient: boolean,
   ): void;
+  /** W4: keeps the requests up to `lastId` from being sent from now on, except for patient ones. */
+  giveUp(shard: number, lastId: number): void;
   /** F8: requests the outcome `reply` when reads from before the time `at` may run, or else `gone`. */
   waitAsLeaseholder(shard: number, id: number, at: number): void;
   /** F12: whether a read of this process has found an intent whose write it has not applied yet. */

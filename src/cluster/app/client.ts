@@ -89,6 +89,8 @@ export interface Channel {
   readonly post: Post;
   /** Copies a chunk of writes to the worker. `continues` is true for every part of a large request but the last. */
   submit(shard: ShardId, firstId: number, chunk: RequestWriter, continues: boolean, isPatient: boolean): void;
+  /** Keeps the requests up to `lastId` from being sent from now on, except for patient ones (rule W4). */
+  giveUp(shard: ShardId, lastId: number): void;
   /**
    * Requests a reply to `id` once reads issued before the time `at` may run under this process's read lease or
    * commit page (rules F8 and F10).
@@ -239,14 +241,17 @@ export class ShardClient {
 
   /**
    * Returns a function that rejects the calls that are pending now with `TIMEOUT`, unless they have ended by then. The worker
-   * still holds such a request, so it counts against the limits of pending requests until its outcome arrives.
+   * drops such a request unless it has sent it already. Until the worker reports on it, it counts against the limits.
    */
   notePending(): (reason: string) => void {
+    // A chunk is given up as a whole, so it must not also contain later requests.
+    this.#flush();
     const lastId = this.#lastId;
     const barriers = this.#barriers.inFlight();
     return (reason) => {
       for (const barrier of barriers) barrier.reject(new HoldfastError('TIMEOUT', reason));
       const { mayTakeEffect } = this;
+      if (mayTakeEffect) this.channel.giveUp(this.shard, lastId);
       const text = mayTakeEffect ? `${reason}; the request may still take effect` : reason;
       this.#pending.replaceUpTo(lastId, (pending) => {
         if (pending.isPatient) return pending;

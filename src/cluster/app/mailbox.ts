@@ -70,6 +70,10 @@ export class Mailbox implements Channel {
     if (!continues) this.#wakeFor(count);
   }
 
+  giveUp(shard: ShardId, lastId: number): void {
+    this.#native.giveUp(shard, lastId);
+  }
+
   waitAsLeaseholder(shard: ShardId, id: number, at: Milliseconds): void {
     this.#native.waitAsLeaseholder(shard, id, at);
     this.#wakeFor(1);

@@ -68,6 +68,21 @@ describe('without peers', () => {
     await expect(worker.ask('call', 'SET', 'k', 'v')).rejects.toMatchObject(timedOut);
   });
 
+  test.runIf(has('Linux'))('a call that times out during a promotion does not run afterwards', async () => {
+    await using workers = new Workers();
+    const active = await workers.start();
+    await active.ask('call', 'RPUSH', 'jobs', 'job');
+    const { worker, delaySyncs } = await workers.startWithFaultyDisk({ timeoutMs: 400 });
+    delaySyncs(2_500);
+    await workers.end(active, 'kill');
+    const timedOut = { code: 'TIMEOUT', message: expect.stringContaining(`take over ${workers.dir}`) };
+    await vi.waitFor(() => expect(worker.ask('call', 'GET', 'k')).rejects.toMatchObject(timedOut), SOON);
+    await expect(worker.ask('call', 'LPOP', 'jobs')).rejects.toMatchObject(timedOut);
+    delaySyncs(0);
+    await vi.waitFor(() => worker.ask('call', 'SET', 'k', 'v'), SOON);
+    expect(await worker.ask('call', 'LLEN', 'jobs')).toBe(1);
+  });
+
   test('blocked calls, subscriptions, feeds and locks continue, and no snapshot is read', async () => {
     await using workers = new Workers({ snapshotLogBytes: 64 * 1024 });
     const first = await workers.start();

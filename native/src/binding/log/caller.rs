@@ -98,6 +98,13 @@ impl LogCaller {
         Ok(())
     }
 
+    /// See [`Mailbox::given_up`].
+    #[napi(catch_unwind)]
+    pub fn give_up(&self, shard: u32, last_id: f64) {
+        let mut given_up = self.mailbox.given_up.lock();
+        given_up.insert((shard as u16, self.caller), last_id as u64);
+    }
+
     /// See [`ReadWait`].
     #[napi(catch_unwind)]
     pub fn wait_as_leaseholder(&self, shard: u32, id: f64, at: f64) {

@@ -9,6 +9,8 @@
 use super::ReadWait;
 use crate::queue::Queue;
 use crate::state_machine::Outcome;
+use crate::sync::Mutex;
+use std::collections::BTreeMap;
 
 /// The number of threads that send requests: the application's thread, and the worker that serves Redis clients.
 pub const CALLERS: usize = 2;
@@ -52,6 +54,9 @@ pub struct Mailbox {
     pub finished_writes: Queue<()>,
     /// One queue of encoded reply batches for each requesting thread.
     pub replies: [Queue<Vec<u8>>; CALLERS],
+    /// By shard and caller: the id up to which the caller has timed out its requests itself, except for patient ones. They
+    /// must not be sent anymore. A message could arrive too late for that (rule W4).
+    pub given_up: Mutex<BTreeMap<(u16, usize), u64>>,
 }
 
 /// Collects one shard's replies in a separate buffer for each requesting thread.

@@ -126,6 +126,7 @@ impl OwnRequests {
     /// Sends the requests that the current leader has not been sent. When their timers expire, also sends a check for
     /// lost requests (`inquiry`) and a session keep-alive.
     pub fn send(&mut self, now: Ms, mut route: Route<'_>) {
+        self.abandon_given_up();
         self.session.renew(now);
         self.source.before_sending(&mut self.session);
         // A leader need not check for lost requests, because its own never cross the network.
@@ -144,6 +145,17 @@ impl OwnRequests {
         }
         if let Some(touch) = self.session.touch(now) {
             self.pass(&mut route, [touch]);
+        }
+    }
+
+    fn abandon_given_up(&mut self) {
+        if !self.session.has_unsent() {
+            return;
+        }
+        for (&(shard, caller), &last_id) in &*self.mailbox.given_up.lock() {
+            if shard == self.shard {
+                self.session.give_up(caller, last_id);
+            }
         }
     }
 

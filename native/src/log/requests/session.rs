@@ -375,6 +375,19 @@ impl ClientSession {
         (0..self.overdue_chunks).for_each(|position| self.abandon(position, AbandonCode::Timeout));
     }
 
+    /// Fails the requests of `caller` up to `last_id` that the current leader has not been sent, except for patient ones.
+    pub fn give_up(&mut self, caller: usize, last_id: u64) {
+        for position in self.sent_chunks..self.chunks.len() {
+            let submission = &self.chunks[position].submission;
+            if submission.caller == caller && submission.first_id > last_id {
+                break;
+            }
+            if submission.caller == caller && !submission.is_patient {
+                self.abandon(position, AbandonCode::Timeout);
+            }
+        }
+    }
+
     /// Fails a chunk with `code`. Requests that were never sent are replaced with no-ops. Those that were sent may
     /// still take effect.
     fn abandon(&mut self, position: usize, code: AbandonCode) {
