@@ -44,6 +44,8 @@ export interface PipelineFunctions {
    * Returns `undefined` if there are none.
    */
   observeForScript(argv: readonly Argument[]): Buffer | undefined;
+  /** Throws `LOADING` while a full sync from a Redis server has yet to load all keys. */
+  checkLoaded(): void;
   /** Adds `count` requests to the statistics. `errors`: empty, or the start of each reply. */
   recordPipeline(
     input: Buffer,

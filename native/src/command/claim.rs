@@ -2,7 +2,7 @@
 
 use crate::keyspace::Db;
 use crate::reply::Reply;
-use crate::value::claim::{CLAIM_BYTES, is_claim};
+use crate::value::claim::CLAIM_BYTES;
 
 /// Replaces the reply of a command that returns a part or a property of a claim by its reply for a missing key.
 #[inline]
@@ -13,8 +13,5 @@ pub fn hide_derived(db: &Db<'_>, name: &str, argv: &[&[u8]], reply: Reply) -> Re
         "digest" => Reply::Null,
         _ => return reply,
     };
-    match db.string(argv[1]) {
-        Ok(Some(bytes)) if is_claim(bytes) => missing,
-        _ => reply,
-    }
+    if db.holds_claim(argv[1]) { missing } else { reply }
 }

@@ -6,6 +6,7 @@ use super::{Db, Entry, Expiry, STRING_BYTES_MAX, WRITTEN_BYTES_PER_STEP, drop_en
 use crate::heap;
 use crate::status::Status;
 use crate::structure::listpack::canonical_int;
+use crate::value::claim::is_claim;
 use std::hint::black_box;
 use std::ops::Range;
 use std::slice::from_ref;
@@ -20,6 +21,11 @@ impl Db<'_> {
             return Ok(None);
         };
         entry.bytes().map(Some).ok_or(Status::WrongType)
+    }
+
+    /// Whether `key` holds a claim of `getOrCompute`. Does not count as an access.
+    pub fn holds_claim(&self, key: &[u8]) -> bool {
+        self.peek(key).and_then(Entry::bytes).is_some_and(is_claim)
     }
 
     /// Like [`Db::string`]. Also returns whether the string is known to be ASCII.

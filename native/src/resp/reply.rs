@@ -7,7 +7,6 @@ use crate::number::format_double;
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::STRING_BYTES_MAX;
-use crate::value::claim::is_claim;
 
 /// The encoding of replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,9 +47,6 @@ pub fn encode_reply(reply: &Reply, protocol: Protocol, out: &mut Vec<u8>) {
         Reply::Bool(value) if protocol == Protocol::Resp2 => push_header(out, b':', i64::from(*value)),
         Reply::Bool(value) => push_line(out, b'#', if *value { b"t" } else { b"f" }),
         Reply::Error(status) => push_line(out, b'-', &single_line(&status.text())),
-        Reply::Bulk(bytes) if is_claim(bytes) && protocol != Protocol::Lossless => {
-            encode_reply(&Reply::Null, protocol, out);
-        }
         Reply::Bulk(bytes) => push_bulk(out, bytes),
         Reply::Int(n) => push_header(out, b':', *n),
         Reply::Double(value) => match protocol {

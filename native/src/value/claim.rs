@@ -1,9 +1,8 @@
 //! The placeholder that `getOrCompute` keeps in a key while it computes the value (`src/commands/json/claim.ts`).
 //!
-//! To readers, a claim looks like a missing string. But `getOrCompute` itself finds claims with `GET`, also in a light
-//! client or another peer of an earlier release, and a script of the log must see the same bytes in every release. So the
-//! commands return the claim, and it is removed from their replies: by the encoding for Redis clients, by the methods of
-//! the client API, and by `command/claim.rs`.
+//! To the store's reads, a claim looks like a missing string. But `getOrCompute` itself finds claims with `GET`, also as a
+//! Redis client, and a script of the log must see the same bytes in every release. So the commands return the claim, and
+//! the methods of the client API and `command/claim.rs` remove it from their replies.
 
 const PREFIX: &[u8] = b"holdfast:computing:";
 /// The length of a claim. Two UUIDs and a colon follow the prefix.

@@ -8,7 +8,6 @@ import { attempt, isBug } from '../../base/bugs.ts';
 import { copyError, HoldfastError } from '../../base/errors.ts';
 import { stopwatchMs } from '../../base/histogram.ts';
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.ts';
-import { CLAIM_BYTES } from '../../commands/claim-text.ts';
 import {
   type Attempt,
   addressedArgv,
@@ -44,7 +43,6 @@ import { loadOnOtherShards } from './script-loads.ts';
 const TEXT_BYTES_MAX = 4096;
 /** Replies up to this size are converted without a native call. Most writes return `OK` or a small integer. */
 const SHORT_REPLY_BYTES = 5;
-const ENCODED_CLAIM_BYTES = `$${CLAIM_BYTES}\r\n\r\n`.length + CLAIM_BYTES;
 
 /** The dependencies of an executor. */
 export interface ExecutorDeps {
@@ -150,6 +148,7 @@ function findsNothing(
 export function sendToLog<R>(deps: ExecutorDeps, operation: Operation<R>, writes: boolean): Promise<R> {
   const { requests, route } = operation;
   for (const request of requests) checkCodeBytes(request);
+  if (writes && requests.some(({ command }) => !command.write)) deps.afterBarrier.checkLoaded();
   const clients = clientsOf(deps, route, requests[0]?.shards);
   // A refusal promises that the request has no effect, so no other shard may run it.
   const refusing = clients.find(isOutOfSpace);
@@ -435,9 +434,7 @@ export function encodeReplyAs(encoding: ReplyEncoding): Decode<Encoded> {
   return (replies, start, end) => {
     const kind = replies[start];
     // The log uses encoding 0. Simple strings, errors, integers and bulk strings are the same in every encoding.
-    // The exception is a claim of `getOrCompute`, which Redis clients receive as null.
-    const isPlainBulk = kind === 0x24 && end - start !== ENCODED_CLAIM_BYTES;
-    const isEqual = encoding === 0 || kind === 0x2b || kind === 0x2d || kind === 0x3a || isPlainBulk;
+    const isEqual = encoding === 0 || kind === 0x2b || kind === 0x2d || kind === 0x3a || kind === 0x24;
     if (!isEqual) return native.transcodeReply(replies.subarray(start, end), encoding);
     if (end - start > TEXT_BYTES_MAX) return Buffer.from(replies.subarray(start, end));
     return textOf(replies, start, end);

@@ -26,6 +26,7 @@ import type { Parsed, StandardSchema } from '../json/schema.ts';
 import { JsonValues } from '../json/values.ts';
 import { checkNames } from '../options.ts';
 import type { Async, Bulk } from '../variants.ts';
+import { compareAndSet } from './compare-and-set.ts';
 import { type AsyncFastPathApi, fastAsyncReads, getWithClaim, HANDLE } from './fast-path.ts';
 import { Lock, type LockOptions } from './lock.ts';
 import { METER, type Meter } from './meter.ts';
@@ -240,5 +241,9 @@ export class AsyncCommands<B extends Bulk> {
   }
 }
 
-install(AsyncCommands.prototype satisfies AsyncFastPathApi, { ...reads, ...writes }, fastAsyncReads);
+install(
+  AsyncCommands.prototype satisfies AsyncFastPathApi,
+  { ...reads, ...writes },
+  { ...fastAsyncReads, compareAndSet },
+);
 installBlocking(AsyncCommands.prototype);

@@ -415,6 +415,10 @@ function pushValues(argv: Argument[], values: Pairs<Bytes, Argument, object>): A
 /** The value of a string key. A claim of `getOrCompute` is no value yet. */
 const valueOrNull = (reply: ReplyValue): Bulk | null => withoutClaim(shape.bulkOrNull(reply));
 
+function isConditional({ nx, xx, ifEq, ifNe, ifDeq, ifDne }: SetOptions): boolean {
+  return nx === true || xx === true || (ifEq ?? ifNe ?? ifDeq ?? ifDne) !== undefined;
+}
+
 /** The definitions of {@link StringReads}. */
 export const stringReads = {
   get: { encode: (key) => ['GET', bytes(key, 'key')], shape: valueOrNull },
@@ -451,7 +455,11 @@ export const stringWrites = {
   set: {
     encode: (key, value, options) =>
       pushSetOptions(['SET', bytes(key, 'key'), argument(value, 'value')], checkComparisons(options)),
-    shape: (reply, [, , options]) => (options?.get === true ? valueOrNull(reply) : reply !== null),
+    shape: (reply, [, , options]) => {
+      if (options?.get !== true) return reply !== null;
+      // With a condition, the previous value tells whether the key was set. `null` in place of a claim would invert that.
+      return isConditional(options) ? shape.bulkOrNull(reply) : valueOrNull(reply);
+    },
   },
   compareAndSet: {
     encode: (key, expected, value, options) => {

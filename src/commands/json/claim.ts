@@ -60,6 +60,8 @@ export class Claim {
     this.#mayBeStored = true;
     // Bytes that are no UTF-8 were read as this character. No comparison would succeed, and the caller would try forever.
     if (seen?.includes('\ufffd')) return this.#commands.set(this.#key, this.#text, EXPIRY);
+    // `compareAndSet` with `null` would also replace the claim of another process.
+    if (seen === null) return this.#commands.set(this.#key, this.#text, { ...EXPIRY, nx: true });
     return this.#commands.compareAndSet(this.#key, seen, this.#text, EXPIRY);
   }
 

@@ -1,5 +1,6 @@
 /** Typed values that are stored as JSON text in ordinary string keys. */
 
+import { backOff } from '../../base/backoff.ts';
 import { copyError } from '../../base/errors.ts';
 import { limits } from '../../base/limits.ts';
 import { whole } from '../../base/option-checks.ts';
@@ -132,7 +133,7 @@ export class JsonValues<Input, Output = Parsed<Input>> {
     // It starts with the first miss, so that a hit needs no timer.
     let limit: Deadline | undefined;
     try {
-      for (;;) {
+      for (let failures = 0; ; failures++) {
         const ending = limit?.signal ?? signal;
         ending?.throwIfAborted();
         const seen = await untilAborted(readText(this.#commands, job.key), ending);
@@ -145,6 +146,8 @@ export class JsonValues<Input, Output = Parsed<Input>> {
         const computed = await this.#computations.join(job, seen, limit.signal);
         // Each caller parses the text, so that no two callers share an object, and a miss returns the same as a hit.
         if (computed !== undefined) return await this.#decode(job.key, computed);
+        // The next read normally finds the value or a claim. If the key keeps changing instead, the loop must not spin.
+        if (failures > 1) await backOff(failures);
       }
     } catch (error) {
       // A timer has created the error, perhaps for several callers. The copy has this caller in its stack.

@@ -11,7 +11,7 @@ const REQUESTS = 10_000;
 /** Functions of a handle that are not one command. */
 const GENERAL = [
   ...['call', 'transaction', 'callEncoded', 'transactionEncoded', 'addWaiter', 'panic', 'release'],
-  ...['runPipeline', 'encodePipeline', 'recordPipeline', 'expectedBytes', 'observeForScript'],
+  ...['runPipeline', 'encodePipeline', 'recordPipeline', 'expectedBytes', 'observeForScript', 'checkLoaded'],
   ...['measureReads', 'asksForLease', 'announceWrites', 'findsNothing'],
 ];
 

@@ -2,7 +2,6 @@
 
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { repliesOf } from '../../resp-server/raw-client.ts';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 import { ROOT } from '../../support/markdown.ts';
 import { sendSignal } from '../../support/processes.ts';
@@ -96,6 +95,19 @@ for (const { name, start, isMissing } of DEPLOYMENTS) {
       expect(await b.transaction((tx) => tx.get('hidden'))).toBeNull();
       resolve('done');
       expect([await result, await b.get('hidden')]).toEqual(['done', '"done"']);
+    });
+
+    test('conditional writes to a key that is being computed report what they have done', async () => {
+      const { compute, started, resolve } = pending();
+      const result = a.json().getOrCompute('swapped', compute);
+      await started;
+      expect(await b.set('swapped', '1', { nx: true, get: true })).not.toBeNull();
+      expect(await b.compareAndSet('swapped', await b.get('swapped'), '2')).toBe(true);
+      expect(await b.compareAndSet('swapped', null, '3')).toBe(false);
+      resolve('done');
+      expect([await result, await b.get('swapped')]).toEqual(['done', '2']);
+      await b.sadd('members', 'm');
+      expect(await b.compareAndSet('members', null, '4')).toBe(false);
     });
 
     test('200 concurrent callers of each key share one computation, and each receives its own object', async () => {
@@ -304,23 +316,36 @@ test('fake timers delay no caller', async () => {
   await expect(first).rejects.toMatchObject({ code: 'TIMEOUT' });
 });
 
-test.for([false, true])('Redis clients and synchronous reads see no claim (log: %s)', async (hasLog) => {
-  using dir = temporaryDirectory();
-  await using store = await open({ resp: { port: 0 }, ...(hasLog && { dir: dir.path }) });
-  const { compute, started, resolve } = pending();
-  const result = store.json().getOrCompute('k', compute);
-  await started;
-  const { local } = store;
-  expect([local.get('k'), local.strlen('k'), local.getrange('k', 0, 9), local.digestOf('k')]).toEqual([
-    null,
-    0,
-    '',
-    null,
-  ]);
-  const replies = await repliesOf(store.respAddress?.port, 'GET k; MGET k; STRLEN k; GETEX k; GET k');
-  expect(replies.slice(0, 6)).toEqual(['$-1', '*1', '$-1', ':0', '$-1', '$-1']);
-  // A replay of the log, by any release, has to see what the script has seen.
-  expect(await store.call('EVAL', "return redis.call('STRLEN', KEYS[1])", 1, 'k')).toBe(92);
-  resolve('done');
-  expect(await result).toBe('done');
+test.for([false, true])(
+  'synchronous reads see no claim, but a Redis client can wait for it (log: %s)',
+  async (hasLog) => {
+    using dir = temporaryDirectory();
+    await using store = await open({ resp: { port: 0 }, ...(hasLog && { dir: dir.path }) });
+    const { compute, started, resolve } = pending();
+    const result = store.json().getOrCompute('k', compute);
+    await started;
+    const { local } = store;
+    expect([local.get('k'), local.strlen('k'), local.getrange('k', 0, 9), local.digestOf('k')]).toEqual([
+      null,
+      0,
+      '',
+      null,
+    ]);
+    await using client = await open({ redis: `redis://127.0.0.1:${store.respAddress?.port}` });
+    const waiter = await waiting(client, 'k', () => 'of the client');
+    // A replay of the log, by any release, has to see what the script has seen.
+    expect(await store.call('EVAL', "return redis.call('STRLEN', KEYS[1])", 1, 'k')).toBe(92);
+    resolve('done');
+    expect([await result, await waiter.result]).toEqual(['done', 'done']);
+  },
+);
+
+test('the check for a claim does not count as another access', async () => {
+  await using store = await open({ maxMemory: 1 << 30, maxMemoryPolicy: 'allkeys-lfu' });
+  // A key starts at 5. The first access adds 1, and a second one would add another 1 to some of the keys.
+  for (let key = 0; key < 1_000; key++) {
+    await store.set(`k${key}`, 'v');
+    await store.getrange(`k${key}`, 0, 0);
+    expect(await store.call('OBJECT', 'FREQ', `k${key}`)).toBeLessThanOrEqual(6);
+  }
 });

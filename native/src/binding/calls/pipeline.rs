@@ -355,6 +355,14 @@ fn check_script(shards: &[Arc<Registered>], spec: &Spec) -> Result<(), Status> {
     held.try_for_each(|shard| check_read(&shard.keyspace, spec))
 }
 
+/// Throws `LOADING` during a full sync. The log cannot refuse the reads of a transaction that also writes.
+fn check_loaded(call: &Call<'_, 0>) -> Outcome {
+    let shards = call.handle.shards()?;
+    let mut held = shards.iter().filter(|shard| shard.machine.is_ready());
+    held.try_for_each(|shard| shard.keyspace.upstream().check_loaded())?;
+    js::undefined(call.env)
+}
+
 /// Returns the facts of this process for the script of the request in the first argument, or throws `LOADING`.
 fn observe_for_script(call: &Call<'_, 1>) -> Outcome {
     let mut requests = Requests::default();
@@ -518,6 +526,7 @@ fn record_pipeline(call: &Call<'_, 6>) -> Outcome {
 /// Adds the functions to the object of the handle.
 pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result<(), Failure> {
     add_function(env, object, c"expectedBytes", expected_bytes, handle)?;
+    add_function(env, object, c"checkLoaded", check_loaded, handle)?;
     add_function(env, object, c"observeForScript", observe_for_script, handle)?;
     add_function(env, object, c"runPipeline", run_pipeline, handle)?;
     add_function(env, object, c"asksForLease", asks_for_lease, handle)?;
