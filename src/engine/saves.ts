@@ -14,9 +14,10 @@ import { checkCopyIsComplete } from './upstream-status.ts';
 /** Options for `Store.save`. */
 export interface StoreSaveOptions extends SaveOptions {
   /**
-   * Save the data that this process has, even without a majority, so the latest writes may be missing. With `copies`,
-   * other shards are fetched from their leaders, or skipped if they have no majority: see `missingShards` in the result.
-   * A file with missing shards never overwrites an existing file; the call rejects with `NOT_EMPTY`. Default: false.
+   * Save the data that this process has, even without a majority, so the latest writes may be missing. Without `copies`,
+   * this also saves an incomplete copy of a Redis server. With `copies`, other shards are fetched from their leaders, or
+   * skipped if they have no majority: see `missingShards` in the result. A file with missing shards never overwrites an
+   * existing file; the call rejects with `NOT_EMPTY`. Default: false.
    */
   stale?: boolean | undefined;
 }
@@ -57,7 +58,10 @@ export class Saves {
       const { onProgress: _, signal, ...format } = watched;
       if (!stale && this.#barrier !== undefined) await untilAborted(catchUp(this.#barrier), signal);
       const take = () => {
-        const snapshot = takeCompleteSnapshot(keyspaces, format);
+        // An incomplete copy may be all that is left of the server, and a cutover needs a majority.
+        const snapshot = stale
+          ? inspect(() => takeSnapshot(keyspaces, format))
+          : takeCompleteSnapshot(keyspaces, format);
         return snapshot && { snapshot, path: absolutePath };
       };
       return saveSnapshot(keyspaces, take, watched);

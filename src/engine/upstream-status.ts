@@ -82,6 +82,11 @@ export function isLoading(keyspaces: readonly number[]): boolean {
 
 /** Throws `NOT_ALLOWED` if the keyspaces follow a server and lack a part of its keys. Their RDB file would look complete. */
 export function checkCopyIsComplete(keyspaces: readonly number[]): void {
-  if (storedStatus(keyspaces)?.isComplete === false)
-    throw new HoldfastError('NOT_ALLOWED', 'the store follows a Redis server, and its copy is incomplete');
+  if (storedStatus(keyspaces)?.isComplete !== false) return;
+  const remedy =
+    'Wait for the full sync, or follow the server again. To keep the keys that the store has, cut over with force, or, without `copies`, call store.save(path, { stale: true })';
+  throw new HoldfastError(
+    'NOT_ALLOWED',
+    `the store follows a Redis server, and its copy is incomplete. ${remedy}`,
+  );
 }

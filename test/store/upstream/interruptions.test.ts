@@ -84,6 +84,10 @@ describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, 
     const script = "return redis.call('EXISTS', KEYS[1])";
     const reads = [store.get('k1'), store.mget(['k1']), store.keys('*'), store.multi().exists('k1').exec()];
     await Promise.all([...reads, store.call('EVAL', script, 1, 'k1')].map((read) => fails(read, 'LOADING')));
+    await fails(store.multi().get('k1').del('k1').exec(), 'LOADING');
+    expect((await repliesOf(store.respAddress?.port, 'WATCH k1; MULTI; GET k1; EXEC'))[3]).toMatch(
+      /^-.*LOADING/,
+    );
     expect(() => store.local.get('k1')).toThrow(/^LOADING/);
     const replies = await repliesOf(
       store.respAddress?.port,
@@ -92,6 +96,7 @@ describe.for(repetitions(['redis-server'], SERVERS))('%s', { timeout: 60_000 }, 
     expect(replies.slice(0, 2)).toEqual(Array(2).fill(expect.stringMatching(/^-LOADING/)));
     expect([store.health.state, replies.includes('loading:1')]).toEqual(['loading', true]);
     await fails(store.save(join(dir.path, 'part.rdb')), 'NOT_ALLOWED');
+    await store.save(join(dir.path, 'part.rdb'), { stale: true });
     await breakCopy(primary);
     await following;
     expect([store.health.state, await store.call('EVAL', script, 1, 'k1')]).toEqual(['ready', 1]);

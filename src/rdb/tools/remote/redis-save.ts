@@ -31,7 +31,7 @@ export interface Dump {
 }
 
 const SURVIVOR_ADVICE =
-  '. Without that port, call store.save() in the process of the peer, or continue with holdfast recover --peer';
+  '. Without that port, call store.save(path, { stale: true }) in the process of the peer, or continue with holdfast recover --peer';
 
 /** Writes the data of the first server that replies to `output`. */
 export async function dumpRedis(addresses: Addresses, output: NewFile, options: PsyncOptions): Promise<Dump> {
