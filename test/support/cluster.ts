@@ -144,14 +144,21 @@ export class TestCluster implements AsyncDisposable {
 
   /** Waits until all peers have applied the same entries, and returns their digests, which must be equal. */
   async settled(): Promise<string[]> {
-    for (;;) {
-      const statuses = await Promise.all(this.stores.map((store) => store.status()));
-      const applied = statuses.map(({ shards }) => shards.map((shard) => shard.applied).join());
-      const last = statuses.map(({ shards }) => shards.map((shard) => shard.lastIndex).join());
-      if (new Set([...applied, ...last]).size === 1)
-        return Promise.all(this.stores.map((store) => store.digest()));
-      await sleep(5);
+    for (; ; await sleep(5)) {
+      const indexes = await this.#commonIndexes();
+      if (indexes === undefined) continue;
+      const digests = await Promise.all(this.stores.map((store) => store.digest()));
+      // A leader can append an entry without any request, such as an eviction.
+      if (new Set(digests).size === 1 || indexes === (await this.#commonIndexes())) return digests;
     }
+  }
+
+  /** Returns the last index of each shard, if all peers have applied it. */
+  async #commonIndexes(): Promise<string | undefined> {
+    const statuses = await Promise.all(this.stores.map((store) => store.status()));
+    const applied = statuses.map(({ shards }) => shards.map((shard) => shard.applied).join());
+    const last = statuses.map(({ shards }) => shards.map((shard) => shard.lastIndex).join());
+    return new Set([...applied, ...last]).size === 1 ? applied[0] : undefined;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
