@@ -153,7 +153,13 @@ impl Keyspace {
         let has_help = share.is_some() && !is_alone;
         let is_full = pressure == Pressure::Full && !(has_help && self.may_siblings_evict(budget));
         let awaited = if has_help && !is_full { total_excess } else { 0 };
-        let awaits_siblings = pacing.awaits_siblings(awaited, freed.max(due), slack, now_ns);
+        // A shard without keys to evict frees nothing of what is due, so its requests must wait for all of it.
+        let own_part = if pressure == Pressure::Full {
+            freed
+        } else {
+            freed.max(due)
+        };
+        let awaits_siblings = pacing.awaits_siblings(awaited, own_part, slack, now_ns);
         let is_capped = share.is_some() && total_excess > slack && (1..excess).contains(&freed);
         let is_tight = pressure == Pressure::Tight || is_capped;
         // A slow read can hide the remaining keys. Requests need not wait for it, but what they add is not forgotten.
@@ -169,7 +175,7 @@ impl Keyspace {
             victims,
             is_full,
             // The shards may all have left a shared excess to each other.
-            needs_more: needs_more || share.is_some(),
+            needs_more: needs_more || share.is_some_and(|share| !share.is_replaying),
             holds_requests: awaits_siblings || (is_tight && grown > freed / 2 + backlog / SLACK_DIVISOR),
             room: self.room_without(total_backlog)?,
         })

@@ -51,6 +51,8 @@ pub(super) struct Share {
     all: usize,
     /// The bytes that the other shards that this process leads are already evicting.
     pub(super) in_flight: usize,
+    /// Whether another shard is replaying its log. It can hold keys that a later entry deletes, so the excess may pass.
+    pub(super) is_replaying: bool,
 }
 
 impl Share {
@@ -132,16 +134,24 @@ impl Keyspace {
         if now_ns >= siblings.valid_until_ns {
             siblings.resample(budget.limit().policy, now_ns);
         }
-        let (mut own, mut all, mut in_flight) = (None, 0, 0);
+        let (mut own, mut all, mut in_flight, mut is_replaying) = (None, 0, 0, false);
         for (registered, weight) in &siblings.shards {
             all += weight;
             match registered.upgrade() {
                 Some(shard) if std::ptr::eq(&shard.keyspace, self) => own = Some(*weight),
-                Some(shard) => in_flight += shard.keyspace.budget.in_flight.bytes(now_ns),
+                Some(shard) => {
+                    in_flight += shard.keyspace.budget.in_flight.bytes(now_ns);
+                    is_replaying |= !shard.machine.is_ready();
+                }
                 None => {}
             }
         }
-        own.filter(|_| all > 0).map(|own| Share { own, all, in_flight })
+        own.filter(|_| all > 0).map(|own| Share {
+            own,
+            all,
+            in_flight,
+            is_replaying,
+        })
     }
 
     /// Called when this shard has run out of keys to evict. Returns whether any shard still has some.
