@@ -173,7 +173,7 @@ describe('a save of a running store', () => {
     const [from, out] = [cluster.address('a'), temporary.path('wrong-port.rdb')];
     await expect(saveRdb(from, out)).rejects.toThrow(/use its RESP port .* not its port in peers$/);
     await expect(saveRdb(from, out, { stale: true })).rejects.toThrow(
-      /store\.save\(\).* holdfast recover --peer$/,
+      /store\.save\(path, \{ stale: true \}\).* holdfast recover --peer$/,
     );
   });
 
