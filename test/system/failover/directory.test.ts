@@ -75,7 +75,8 @@ describe('a store does not open', () => {
     async (dir) => {
       await expect(open({ dir })).rejects.toMatchObject({
         code: 'IO',
-        message: expect.stringContaining(dir),
+        // `open()` resolves symbolic links.
+        message: expect.stringContaining(dir.replace('self', String(process.pid))),
       });
     },
   );
