@@ -29,8 +29,9 @@ pub const VERSIONS: std::ops::RangeInclusive<u32> = 9..=12;
 pub const EXACT_FIELD: &[u8] = b"holdfast-exact";
 /// Precedes the name of a changed setting in the metadata of an exact snapshot.
 pub const SETTING_PREFIX: &str = "holdfast-config-";
-/// The prefix of the metadata fields with the options that a store has applied. A release that remembers none skips them.
-pub const OPTION_PREFIX: &str = "holdfast-option-";
+/// The prefix of the metadata fields with the options that a store has applied. 0.1.0 must skip them, and it refuses
+/// a snapshot with an unknown field that starts with `holdfast-`.
+pub const OPTION_PREFIX: &str = "option-holdfast-";
 /// The AUX field with the cluster version of a shard's snapshot. It determines the encodings of values.
 pub const VERSION_FIELD: &[u8] = b"holdfast-version";
 /// The version of an exact snapshot: the oldest one with a type byte for every encoding.

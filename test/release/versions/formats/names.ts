@@ -56,7 +56,7 @@ const TABLES = {
   request: [/^src\//, /['+](HOLDFAST\.[A-Z_]+)/g],
   rdbField: [
     /snapshot-(store|fields)\.ts|src\/rdb\/(consistency|scripts|write\/mod)/,
-    /(?<!name\()['"](holdfast-[\w-]+)['"]/g,
+    /(?<!name\()['"](holdfast-[\w-]+|\w+-holdfast-)['"]/g,
   ],
   replconf: [/remote\/redis-save\.ts/, /\['(holdfast-[\w-]+)',/g],
   keyPrefix: [/^src\/commands\/(api\/lock|claim-text|json)/, /['`](holdfast:[\w:]+)/g],
