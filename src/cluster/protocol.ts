@@ -6,7 +6,7 @@ import type { BootstrapRecord, SettledTerms, StoredIdentity } from '../disk/iden
 import type { SiblingRequest } from '../engine/engine.ts';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.ts';
 import type { ShardId } from '../engine/router.ts';
-import type { NativeAbandoned } from '../native/addon-log.ts';
+import type { NativeAbandoned } from '../native/addon.ts';
 import type { SecretKeys } from '../net/secret-keys.ts';
 import type { TlsMaterial } from '../net/tls.ts';
 import type { WorkerSettings } from '../options/open.ts';

@@ -2,7 +2,7 @@
 
 import type { BootstrapRecord } from '../disk/identity.ts';
 import type { ShardId } from '../engine/router.ts';
-import type { PageRequest } from '../native/addon-read-lease.ts';
+import type { NativePageRequest } from '../native/addon.ts';
 import { encodeFrame, FrameKind } from '../net/codec/frame.ts';
 import { encodeMessage } from '../net/codec/message-codec.ts';
 import type { Hello } from '../net/handshake.ts';
@@ -141,7 +141,7 @@ export interface Network {
   /** On a standby: the process that has the directory lock. */
   readonly active?: MemberId | undefined;
   /** On a standby: asks the active process for its commit pages (rule F9). Throws `IO`. */
-  requestPages?(): PageRequest | undefined;
+  requestPages?(): NativePageRequest | undefined;
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
   /** What this process has last reported about its own disk. */
   readonly roster?: Pick<Report, 'diskWait'>;

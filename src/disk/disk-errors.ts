@@ -3,7 +3,7 @@
 import { isBug } from '../base/bugs.ts';
 import { HoldfastError, internalError } from '../base/errors.ts';
 import { systemError } from '../base/system-error.ts';
-import type { NativeDiskFailure } from '../native/addon-disk.ts';
+import type { NativeDiskFailure } from '../native/addon.ts';
 import { COPY_AGAIN, corrupt, fileError, movedError, newerFormat } from './durable-file.ts';
 
 /** Returns the error that the application sees. */

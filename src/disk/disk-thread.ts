@@ -8,8 +8,13 @@ import { addDuration, type Durations } from '../base/histogram.ts';
 import { limits } from '../base/limits.ts';
 import type { Shortage } from '../base/shortage.ts';
 import { type Deferred, deferred } from '../base/wait.ts';
-import { native } from '../native/addon.ts';
-import type { NativeDisk, NativeDiskEvent, NativeLogContent, NativeLogQueue } from '../native/addon-disk.ts';
+import {
+  type NativeDisk,
+  type NativeDiskEvent,
+  type NativeLogContent,
+  type NativeLogQueue,
+  native,
+} from '../native/addon.ts';
 import { listenForWakeUps } from '../native/wake-up-socket.ts';
 import type { EntryId, LogIndex } from '../raft/types.ts';
 import { diskError, onLogFiles } from './disk-errors.ts';

@@ -7,7 +7,7 @@ import type {
   NativeNewEntry,
   NativeRecord,
   NativeWriteOptions,
-} from '../native/addon-disk.ts';
+} from '../native/addon.ts';
 import { readBootId } from '../platform/system.ts';
 import { entryKindCode } from '../raft/native-log.ts';
 import type { Entry, EntryId, HardState } from '../raft/types.ts';

@@ -1,6 +1,5 @@
 /** Blocking access to the log of a shard, for the start of a store and for the tools that work on a stopped one. */
-import { native } from '../native/addon.ts';
-import type { NativeLogFile, TestDevice, Watermark } from '../native/addon-disk.ts';
+import { type NativeLogFile, native, type TestDevice, type Watermark } from '../native/addon.ts';
 import type { EntryId, LogIndex } from '../raft/types.ts';
 import { onLogFiles } from './disk-errors.ts';
 import { makeDirectory } from './durable-file.ts';

@@ -1,4 +1,4 @@
-import type { NativeLogEntries } from '../native/addon-disk.ts';
+import type { NativeLogEntries } from '../native/addon.ts';
 import { entryOf } from '../raft/log.ts';
 import type { Entry, LogIndex, Term } from '../raft/types.ts';
 import { onLogFiles } from './disk-errors.ts';

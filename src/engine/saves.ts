@@ -3,7 +3,7 @@ import { digestOf } from '../base/digest.ts';
 import { HoldfastError } from '../base/errors.ts';
 import { codeOf, messageOf } from '../base/kinds.ts';
 import { untilAborted } from '../base/wait.ts';
-import type { NativeSnapshot, NativeSnapshotOptions } from '../native/addon.ts';
+import type { NativeRdbSnapshot, NativeSnapshotOptions } from '../native/addon.ts';
 import { inspect } from '../native/inspection.ts';
 import type { Consistency } from '../rdb/consistency.ts';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveSnapshot, takeSnapshot } from '../rdb/index.ts';
@@ -118,7 +118,7 @@ async function catchUp(barrier: () => Promise<unknown>): Promise<void> {
 export function takeCompleteSnapshot(
   keyspaces: readonly number[],
   options: NativeSnapshotOptions,
-): NativeSnapshot | undefined {
+): NativeRdbSnapshot | undefined {
   checkCopyIsComplete(keyspaces);
   const snapshot = inspect(() => takeSnapshot(keyspaces, options));
   try {

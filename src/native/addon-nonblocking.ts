@@ -25,8 +25,4 @@ export interface NativeNonblocking {
     caller: number,
     timeoutMs: number,
   ): AsyncHandle;
-  /** While set, the reads of this thread's asynchronous handles share one budget. */
-  setOverdue(isOverdue: boolean): void;
-  /** Only for `inspect`. */
-  setInspecting(isOn: boolean): void;
 }

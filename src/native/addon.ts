@@ -7,41 +7,16 @@ import { createRequire } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 import { HoldfastError } from '../base/errors.ts';
 import { codeOf } from '../base/kinds.ts';
-import type { NativeActivity } from './addon-activity.ts';
-import type { NativeBacklog } from './addon-backlog.ts';
-import type { NativeBrowse } from './addon-browse.ts';
 import type { CommandFact, KeyFlag } from './addon-commands.ts';
-import type { NativeLogFiles } from './addon-disk.ts';
-import type { NativeHints } from './addon-hints.ts';
-import type { NativeReplicatedLog } from './addon-log.ts';
+import type { GeneratedExports } from './addon-generated.ts';
 import type { NativeNonblocking } from './addon-nonblocking.ts';
-import type { NativePartialMode } from './addon-partial.ts';
-import type {
-  NativeRdbCheck,
-  NativeRdbCompose,
-  NativeRdbConvert,
-  NativeRdbConvertOptions,
-  NativeRdbDiff,
-  NativeRdbFacts,
-  NativeRdbInspect,
-  NativeRdbJoin,
-  NativeRdbJoinOptions,
-  NativeRdbJson,
-  NativeRdbPipe,
-  NativeRdbRequestOptions,
-  NativeRdbRequests,
-  UnsupportedKeys,
-} from './addon-rdb.ts';
-import type { NativeReadLease } from './addon-read-lease.ts';
-import type { NativeSubscribers } from './addon-subscriber.ts';
 import type { NativeTickets } from './addon-tickets.ts';
-import type { CollectionLimits } from './collection-limits.ts';
 import type { Joined } from './elements.ts';
 import type { PipelineFunctions } from './pipeline.ts';
 import { type Makers, makers } from './reply-makers.ts';
 import { checkRuntime } from './runtime.ts';
 
-export type * from './addon-rdb.ts';
+export * from './addon-generated.ts';
 
 /** Binary-safe input. Strings are encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
@@ -195,42 +170,6 @@ export type MaxMemoryPolicy =
  */
 export type AttemptReason = 'called' | 'first' | 'push' | 'script' | 'last';
 
-/** A memory limit with all defaults. */
-export interface NativeMemoryLimit {
-  /** 0: no limit. */
-  readonly bytes: number;
-  readonly policy: MaxMemoryPolicy;
-  readonly samples: number;
-}
-
-/** The clocks of the leader that made a log entry (rule D3), in Unix milliseconds. */
-export interface NativeGroupTime {
-  /** The group clock. Keys expire by it. */
-  readonly groupMs: number;
-  /** The leader's wall clock. Absolute times refer to it. */
-  readonly wallMs: number;
-  /**
-   * What the last accepted wall clock would show. It does not count outages since then. 0: none was accepted
-   * yet.
-   */
-  readonly trustedMs: number;
-  /** The sum of all times that were added to the group clock after outages. */
-  readonly addedMs: number;
-  /** Whether the length of the last outage is still unknown, because no wall clock was accepted since. */
-  readonly outagePending: boolean;
-}
-
-/** The content of a shard's snapshot besides the keys. */
-export interface NativeMachineState {
-  /** The highest cluster version of an applied entry. It determines the layout of `sessions`. */
-  readonly version: number;
-  /** The clocks of the last applied entry. */
-  readonly time: NativeGroupTime;
-  readonly sessions: Buffer;
-  /** The first entry of each of the newest 1,024 terms, in ascending order (rule P5), with the CRC-32 of its data (rule B4). */
-  readonly terms: readonly Readonly<{ index: number; term: number; crc?: number | undefined }>[];
-}
-
 /** What `statistics` reports. */
 export interface NativeStatistics {
   /** Number of keys, including expired keys that are not yet removed. */
@@ -253,122 +192,25 @@ export interface NativeStatistics {
   memoryByType: { string: number; hash: number; list: number; set: number; zset: number; stream: number };
 }
 
-/** A failed system call. */
-export interface NativeSystemError {
-  /** The negative error number. */
-  errno: number;
-  syscall: string;
-}
-
-/** A job on a native thread. It is cancelled when this object is collected, or when its thread ends. */
-export interface NativeJob<T> {
-  /** Whether the job has not ended. This can last for a moment after `cancel`. */
-  readonly isRunning: boolean;
-  /** The completed amount and the total. */
-  readonly progress: readonly [number, number];
-  /** The defect of the file, if the job has failed because of one. */
-  readonly fault: { offset: number; reason: string } | null;
-  /** Ends the job at its next step, unless it is complete. */
-  cancel(): void;
-  /** The result of a job that has ended, or `null` if it was cancelled. Throws other errors. */
-  result(): T | NativeSystemError | null;
-}
-
-/** The result of a load. */
-export interface NativeLoaded {
-  keys: number;
-  expired: number;
-  empty: number;
-  moduleData: number;
-  unsupported: UnsupportedKeys;
-  /** Metadata, in the order of the file. */
-  aux: [string, string][];
-  /** Size of the file up to the end of its checksum. */
-  bytes: number;
-}
-
-/** The result of a save. */
-export interface NativeSaved {
-  /** Size of the file. */
-  bytes: number;
-  keys: number;
-}
-
-/** Options of an RDB snapshot. */
-export interface NativeSnapshotOptions {
-  aux?: readonly (readonly [string, string | Uint8Array])[];
-  /** Keep the encoding of every value, for snapshots that only holdfast reads. Needs version 12. */
-  exact?: boolean;
-  /** RDB version, 9 to 12. Default: 10. */
-  version?: number;
-  /** Default: true. */
-  compress?: boolean;
-}
-
-/** The state of keyspaces at a single point in time. Any thread can encode parts of it. */
-export interface NativeSnapshot {
-  /** The offset of the first command after the snapshot in the stream for Redis replicas. */
-  readonly backlogOffset: number;
-  /** The memory of all keys at the start. */
-  readonly memoryBytes: number;
-  /**
-   * Starts a job that writes the file, and `helpers` threads that encode values. The file replaces the one at
-   * `path` when it is complete. With `inPlace`, it overwrites that file. The progress is a fraction of 1. The job
-   * fails with `ENOSPC` before it would leave less than `headroomBytes` free.
-   */
-  save(path: string, helpers: number, inPlace: boolean, headroomBytes: number): NativeJob<NativeSaved>;
-  /** Like `save`, but writes to a pipe, and waits for its reader. */
-  stream(pipe: NativeRdbPipe, helpers: number): NativeJob<NativeSaved>;
-  /** Releases the snapshot. The thread that created it must call this, also after an error. */
-  drop(): void;
-}
-
-/** The result, a negative `errno`, or the reason why there is no result. */
-export type NativeAnswer<T> = T | number | string;
+/** Why a user may not run a request. */
+export type Denial = NonNullable<ReturnType<Native['denialOf']>>;
 
 /**
- * A new file under a temporary name. If it is not committed, it is removed by `remove`, or when the thread
- * ends.
+ * The exports of the addon. Ids are valid in all threads of the process. Only the raw callbacks of
+ * `native/src/binding/exports.rs` are declared by hand, because napi does not know them.
  */
-export interface NativeNewFile {
-  /** The temporary path. */
-  readonly temporary: string;
-  /** Syncs the file, and renames it to its final path. */
-  takePlace(): Promise<NativeAnswer<undefined>>;
-  /** Removes the file, unless it was already renamed. */
-  remove(): Promise<void>;
-}
-
-/** The exports of the addon. Ids are valid in all threads of the process. */
-export interface Native
-  extends NativeActivity,
-    NativeTickets,
-    NativeHints,
-    NativeBacklog,
-    NativeBrowse,
-    NativeNonblocking,
-    NativeReadLease,
-    NativeLogFiles,
-    NativeReplicatedLog,
-    NativePartialMode,
-    NativeSubscribers {
-  /** Takes a snapshot for an attached Redis replica. Returns `null` while another snapshot exists. */
-  backlogSnapshot(ids: readonly number[], fieldExpiryVersion: number | undefined): NativeSnapshot | null;
+export interface Native extends GeneratedExports, NativeTickets, NativeNonblocking {
   /**
    * Sets the class for errors of commands and the functions that build replies. `isMain`: whether this is the
    * main thread.
    */
   register(errorClass: typeof HoldfastError, makers: Makers, isMain: boolean): void;
-  /** Creates a keyspace. It is closed when the thread ends, if not earlier. */
-  keyspaceCreate(limit?: NativeMemoryLimit, collections?: CollectionLimits): number;
   /**
    * Creates a handle for a keyspace, or for the keyspaces of a store in the order of its shards. Throws
    * `CLOSED` if one of them does not exist. With `slots`, the reads of a `ReadHandle` throw `NOT_LOCAL` for other keys.
    */
   attach(ids: readonly number[], mode: HandleMode, bytes: false, slots?: number[]): NativeHandle<string>;
   attach(ids: readonly number[], mode: HandleMode, bytes: true, slots?: number[]): NativeHandle<Buffer>;
-  /** Makes random commands and the order of keys repeatable. The first call must precede the first write. */
-  keyspaceSeed(id: number, seed: number): void;
   /** Removes the id of a keyspace. Its memory is freed when the last handle is released or collected. */
   keyspaceClose(id: number): void;
   /** Throws `FAULTED` after a panic in a command of this keyspace. */
@@ -428,134 +270,8 @@ export interface Native
   removeWaiter(waiter: number): void;
   /** Returns the number of blocked clients of a keyspace, in all threads. */
   waiterCount(id: number): number;
-  /**
-   * Creates a keyspace that only {@link Native.machineApply} changes. `attach` accepts its id with all modes
-   * but `plain`. State machines with the same `sibling` share its memory limit.
-   */
-  machineCreate(limit?: NativeMemoryLimit, sibling?: number, collections?: CollectionLimits): number;
-  /**
-   * Sets the seed of the hash function. All peers of a cluster use the same one. Must precede the first
-   * entry.
-   */
-  machineHashBy(id: number, secret: string): void;
-  /** Sets the number of the shard, so that scripts refuse the keys of other shards. */
-  machineSetShard(id: number, shard: number, shards: number): void;
-  /** Closes a state machine and its keyspace. */
-  machineClose(id: number): void;
-  /** Frees the keys and the sessions of a state machine. */
-  machineDrop(id: number): void;
-  /**
-   * Applies the entry at `index`, `null` for one without requests. Returns the outcomes of the session `own`,
-   * `null` for none. Returns `false` if another thread still executes the entry after `waitMs`.
-   */
-  machineApply(
-    id: number,
-    index: number,
-    batch: Uint8Array | null,
-    own: number,
-    waitMs: number,
-  ): Buffer | null | false;
-  /** Wakes this thread through `socket` when the other thread has finished the entry. Returns the id of the waiter. */
-  machineWakeAtEnd(id: number, socket: number, isRead?: boolean): number;
-  /** Whether another thread still executes the entry. */
-  machineIsExecuting(id: number, isRead?: boolean): boolean;
-  /** Returns the outcomes of an entry that another thread has executed, `null` for none. */
-  machineCollect(id: number, isRead?: boolean): Buffer | null;
-  /** Returns the bytes of long requests of which parts are missing. */
-  machineReceivedBytes(id: number): number;
-  /** Returns how long the applied entries after `index` took to execute. Does not wait for a running entry. */
-  machineWorkMsAfter(id: number, index: number): number;
-  /** What a snapshot contains besides the keys. */
-  machineSave(id: number): NativeMachineState;
-  /** The field `terms` of that state. Does not wait for an entry that another thread executes. */
-  machineTerms(id: number): NativeMachineState['terms'];
-  /** Sets the state after the keys of a snapshot were loaded. */
-  machineRestore(id: number, index: number, state: NativeMachineState): void;
-  /**
-   * Sets the end of the lease in milliseconds of the lease clock, 0 for no lease. All threads see it at once.
-   */
-  machineSetLease(id: number, untilMs: number): void;
-  /** The digest of the last applied comparison (rule D6), as 16 hex digits. */
-  machineComparedDigest(id: number): string;
-  /** For the simulator: a digest of one of 64 slices of the keyspace of a state machine, as 32 hex digits. */
-  machineDigestSlice(id: number, slice: number): string;
-  machineSetReady(id: number, ready: boolean): void;
   /** The cluster versions that this release supports. See `native/src/version.rs`. */
   readonly clusterVersions: { readonly oldest: number; readonly newest: number };
-  /** The lease clock in milliseconds, with a fraction. */
-  boottimeMs(): number;
-  /** Like {@link boottimeMs}, but it stops while the system is suspended. The clocks of Node.js stop only on Linux. */
-  awakeMs(): number;
-  /** The wall clock as Unix time in milliseconds, with a fraction. */
-  wallMs(): number;
-  /**
-   * Replaces the wall clock of a keyspace without a log, and removes its expired keys. `ms` is the Unix time if the clock
-   * `isFrozen`, and otherwise its lead over the wall clock. Does nothing if the keyspace no longer exists.
-   */
-  setTestTime(id: number, ms: number, isFrozen: boolean): void;
-  /** The time that {@link setTestTime} has selected, in whole Unix milliseconds. `null` if it was never called. */
-  testTimeMs(id: number): number | null;
-  /** Whether the kernel reports the wall clock as synchronized. */
-  isWallSynchronized(): boolean;
-  /** Whether a seccomp filter may kill this process for a system call that hardened services forbid, such as `chown`. */
-  filterMayKill(): boolean;
-  /**
-   * Takes a snapshot of keyspaces at a single point in time. Returns `null` if a snapshot of any of them
-   * exists. Throws `ERR` for a key that the RDB version cannot store.
-   */
-  snapshotCut(keyspaces: readonly number[], options?: NativeSnapshotOptions): NativeSnapshot | null;
-  /** Starts a job that replaces the content of a keyspace by that of an RDB file. The progress is in bytes. */
-  loadJob(keyspace: number, path: string): NativeJob<NativeLoaded>;
-  /** Adds the keys of a file to a keyspace without a log. The progress counts keys, once the file is verified. */
-  mergeJob(keyspace: number, path: string, skipUnsupported: boolean): NativeJob<NativeLoaded>;
-  /** Like `loadJob`, for a pipe with about `bytes` bytes. The keyspace changes only after the end of the pipe. */
-  loadPipeJob(keyspace: number, pipe: NativeRdbPipe, bytes: number): NativeJob<NativeLoaded>;
-  /** Starts a job that returns the same as `digest`. */
-  digestJob(keyspace: number): NativeJob<string>;
-  /** Whether a snapshot of any of these keyspaces exists. */
-  snapshotBusy(keyspaces: readonly number[]): boolean;
-  /**
-   * Locks an open file exclusively, without waiting. Returns 0 or a negative `errno`, `EAGAIN` if the file is locked.
-   * Closing the descriptor releases the lock. Windows cannot lock a directory or a file that is open only for
-   * appending, and returns `EAGAIN` also if this descriptor holds the lock already.
-   */
-  lockFile(descriptor: number): number;
-  /** Whether the other side has closed a connected socket, even if the event loop has not noticed it yet. */
-  isDisconnected(descriptor: number): boolean;
-  /** Returns the number of file descriptors that this process may have at present (`ulimit -n`). */
-  descriptorLimit(): number;
-  /**
-   * On Windows, lets only this user, the system and administrators open a file or directory. The files in a directory
-   * inherit that. Other systems have modes, so it does nothing there. Returns 0 or a negative `errno`, `EPERM` if
-   * `path` belongs to another user.
-   */
-  makePrivate(path: string): number;
-  /** Creates an empty file that is private from the start. Returns 0 or a negative `errno`, `EEXIST` if `path` exists. */
-  createPrivate(path: string): number;
-  /** Returns each file's modification time in Unix milliseconds, or null if it cannot be read. Uses one task of the thread pool. */
-  modificationTimes(paths: readonly string[]): Promise<(number | null)[]>;
-  /** Tells all threads that the file system with this device number has a data directory (rule S14). */
-  addLogDevice(device: string): void;
-  isLogDevice(device: string): boolean;
-  /** Creates a temporary file next to `path`. */
-  newFile(path: string): Promise<NativeAnswer<NativeNewFile>>;
-  RdbPipe: new () => NativeRdbPipe;
-  RdbRequests: new (options?: NativeRdbRequestOptions) => NativeRdbRequests;
-  RdbJoin: new (options: NativeRdbJoinOptions) => NativeRdbJoin;
-  RdbJson: new (canonical: boolean, folder?: string) => NativeRdbJson;
-  RdbInspect: new (options: { biggest: number; slots: boolean }) => NativeRdbInspect;
-  RdbCheck: new (folder: string) => NativeRdbCheck;
-  RdbDiff: new (folder: string) => NativeRdbDiff;
-  RdbConvert: new (options: NativeRdbConvertOptions) => NativeRdbConvert;
-  RdbFacts: new (moduleBytesMax: number, skipUnsupported: boolean) => NativeRdbFacts;
-  RdbCompose: new (options: {
-    version: number;
-    compress: boolean;
-    aux: readonly (readonly [string, string | Uint8Array])[];
-    folder: string;
-  }) => NativeRdbCompose;
-  /** The name that `TYPE` returns for a value with this RDB type. */
-  rdbTypeName(rdbType: number): string | null;
 }
 
 const HOW_TO_BUILD =

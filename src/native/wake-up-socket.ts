@@ -9,8 +9,7 @@ import { detached } from '../base/async-context.ts';
 import { HoldfastError, toHoldfastError } from '../base/errors.ts';
 import { checkPermission } from '../base/permissions.ts';
 import { setImmediate } from '../base/timers.ts';
-import { type Argument, type NativeHandle, native, type WaiterKind } from './addon.ts';
-import type { NativeSubscriber } from './addon-subscriber.ts';
+import { type Argument, type NativeHandle, type NativeSubscriber, native, type WaiterKind } from './addon.ts';
 
 /** Receives the events of a waiter id. */
 export interface Waiter {

@@ -7,16 +7,16 @@ import { rm } from 'node:fs/promises';
 import { tagged } from '../base/error-tags.ts';
 import { HoldfastError, ioError } from '../base/errors.ts';
 import { systemError } from '../base/system-error.ts';
-import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.ts';
+import { type NativeRdbNewFile, native } from '../native/addon.ts';
 import { checkSavePath } from './ownership.ts';
 
 /** A new file under a temporary name. The caller opens it by that name to write it. */
 export class NewFile {
   readonly #path: string;
-  readonly #file: NativeNewFile;
+  readonly #file: NativeRdbNewFile;
   readonly #parts: string[] = [];
 
-  private constructor(path: string, file: NativeNewFile) {
+  private constructor(path: string, file: NativeRdbNewFile) {
     this.#path = path;
     this.#file = file;
   }
@@ -56,7 +56,12 @@ export class NewFile {
   }
 }
 
-async function answerOf<T>(call: () => Promise<NativeAnswer<T>>, path: string, syscall: string): Promise<T> {
+/** `call` resolves to the result, a negative `errno`, or the reason why there is no result. */
+async function answerOf<T>(
+  call: () => Promise<T | number | string>,
+  path: string,
+  syscall: string,
+): Promise<T> {
   const answer = await ofFile(path, call);
   if (typeof answer === 'number') throw ioError(systemError(answer, syscall, path), path);
   if (typeof answer === 'string') throw tagged('notAFile', new HoldfastError('IO', `${path}: ${answer}`));

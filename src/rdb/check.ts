@@ -1,13 +1,16 @@
 import { tmpdir } from 'node:os';
-import { native } from '../native/addon.ts';
-import type { Checked } from '../native/addon-rdb.ts';
+import { native, type RdbChecked } from '../native/addon.ts';
 import { step } from './corrupt.ts';
 import { rdbWork } from './jobs.ts';
 import { checkOptions, listenerOf } from './options.ts';
 import { feed, type Listener, type OpenSource, openSource, pathOf, type RdbSource } from './source.ts';
 import { runWatched, type Watched } from './watched.ts';
 
-export type { Checked };
+/** The result for an intact file. */
+export interface Checked extends RdbChecked {
+  /** Size of the file up to the end of its checksum. */
+  readonly bytes: number;
+}
 
 /** Options for {@link checkRdb}. */
 export interface CheckOptions extends Watched {

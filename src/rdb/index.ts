@@ -4,8 +4,12 @@
  */
 
 import { resolve } from 'node:path';
-import { type NativeLoaded, type NativeRdbRequestStats, native } from '../native/addon.ts';
-import type { NativeRdbRequestOptions } from '../native/addon-rdb.ts';
+import {
+  type NativeLoaded,
+  type NativeRdbRequestOptions,
+  type NativeRdbRequestStats,
+  native,
+} from '../native/addon.ts';
 import { type KeyFilter, nativeFilter } from './filter.ts';
 import { rdbWork } from './jobs.ts';
 import { resultOf, translated, whenFree } from './native-jobs.ts';

@@ -4,8 +4,8 @@ import { resolve } from 'node:path';
 import { codeOf } from '../base/kinds.ts';
 import { Headroom } from '../disk/log-headroom.ts';
 import {
+  type NativeRdbSnapshot,
   type NativeSaved,
-  type NativeSnapshot,
   type NativeSnapshotOptions,
   native,
 } from '../native/addon.ts';
@@ -55,7 +55,7 @@ export interface SaveResult {
 
 /** A snapshot and the path of its file. */
 export interface SnapshotToSave {
-  readonly snapshot: NativeSnapshot;
+  readonly snapshot: NativeRdbSnapshot;
   readonly path: string;
   /** Overwrite the existing file instead of replacing it. Default: false. */
   readonly inPlace?: boolean;
@@ -95,7 +95,7 @@ export function saveFile(
 export function takeSnapshot(
   keyspaces: readonly number[],
   nativeOptions: NativeSnapshotOptions,
-): NativeSnapshot | undefined {
+): NativeRdbSnapshot | undefined {
   return translated(() => native.snapshotCut(keyspaces, nativeOptions)) ?? undefined;
 }
 

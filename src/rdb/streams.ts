@@ -4,8 +4,13 @@
  * other could both lack a job to load with.
  */
 import { logBug } from '../base/bugs.ts';
-import { type NativeJob, type NativeLoaded, type NativeSnapshot, native } from '../native/addon.ts';
-import type { NativeRdbPipe } from '../native/addon-rdb.ts';
+import {
+  type NativeJob,
+  type NativeLoaded,
+  type NativeRdbPipe,
+  type NativeRdbSnapshot,
+  native,
+} from '../native/addon.ts';
 import { pause, resultOf, translated } from './native-jobs.ts';
 import { threadsMax } from './pool.ts';
 
@@ -37,7 +42,7 @@ export interface LoadStream extends Stream<Pick<NativeLoaded, 'aux'>> {
 }
 
 /** Starts to encode a snapshot, and releases it at the end. */
-export function saveStream(snapshot: NativeSnapshot): SaveStream {
+export function saveStream(snapshot: NativeRdbSnapshot): SaveStream {
   const pipe = new native.RdbPipe();
   let job: NativeJob<object>;
   try {

@@ -1,6 +1,6 @@
 /** The option and the result for keys of a valid RDB file that holdfast cannot store. */
 
-export type { UnsupportedKey, UnsupportedKeys } from '../native/addon-rdb.ts';
+export type { UnsupportedKey, UnsupportedKeys } from '../native/addon.ts';
 
 /** Shared option for functions that load or copy keys from an RDB file. */
 export interface SkipUnsupported {

@@ -8,8 +8,7 @@
 
 import { logBug } from '../base/bugs.ts';
 import { clearImmediate, setImmediate } from '../base/timers.ts';
-import { native } from '../native/addon.ts';
-import type { NativeSubscriber } from '../native/addon-subscriber.ts';
+import { type NativeSubscriber, native } from '../native/addon.ts';
 import { wakeUpSocket } from '../native/wake-up-socket.ts';
 import type { Client, ServerContext } from './client.ts';
 import { onEveryThread } from './threads.ts';

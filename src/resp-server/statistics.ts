@@ -1,9 +1,7 @@
 /** The sections of `INFO` with statistics, and `CONFIG RESETSTAT`. */
 
 import { eventLoopUsage } from '../base/timers.ts';
-import { native } from '../native/addon.ts';
-import type { CommandStatistics, KeyspaceCounters } from '../native/addon-activity.ts';
-import { Topic } from '../native/addon-subscriber.ts';
+import { type CommandStatistics, type KeyspaceCounters, native, Topic } from '../native/addon.ts';
 import { inspectWhenUnlocked } from '../native/inspection.ts';
 import { OK } from '../resp/codec/encode.ts';
 import type { ServerContext } from './client.ts';

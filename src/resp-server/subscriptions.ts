@@ -1,5 +1,4 @@
-import type { Encoded } from '../native/addon.ts';
-import { Topic } from '../native/addon-subscriber.ts';
+import { type Encoded, Topic } from '../native/addon.ts';
 import type { Client, ServerContext } from './client.ts';
 import { Inbox } from './inbox.ts';
 

@@ -1,7 +1,6 @@
 /** The metrics that extend the status, and those that the diagnosis reads. `StoreMetrics` contains them. */
 import type { Histogram } from '../base/histogram.ts';
-import type { MaxMemoryPolicy } from '../native/addon.ts';
-import type { ReadCounts } from '../native/addon-read-lease.ts';
+import type { MaxMemoryPolicy, ReadCounts } from '../native/addon.ts';
 import type { ShardStatus, StoreStatus } from './status.ts';
 
 /** Metrics for the data in this process's memory. With `copies`, they cover only the shards it hosts. */

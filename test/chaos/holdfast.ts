@@ -1,7 +1,7 @@
 /** The peers or workers of holdfast as the system under test. The callers run in their processes. */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ReadCounts } from '../../src/native/addon-read-lease.ts';
+import type { ReadCounts } from '../../src/native/addon.ts';
 import { freePort } from '../support/ports.ts';
 import { type PeerProcess, ProcessCluster } from '../support/processes.ts';
 import type { Machines } from './machines.ts';

@@ -2,7 +2,7 @@
 import { existsSync, fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { dirname, join } from 'node:path';
-import type { TestDevice } from '../../src/native/addon-disk.ts';
+import type { TestDevice } from '../../src/native/addon.ts';
 import { Random } from '../sim/random.ts';
 import { realDevice } from '../support/devices.ts';
 

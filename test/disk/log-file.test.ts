@@ -5,7 +5,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogRecord } from '../../src/disk/log-content.ts';
 import { LogFile, type LogFileOptions } from '../../src/disk/log-file.ts';
-import type { TestDevice } from '../../src/native/addon-disk.ts';
+import type { TestDevice } from '../../src/native/addon.ts';
 import type { Entry, EntryId, HardState } from '../../src/raft/types.ts';
 import { realDevice } from '../support/devices.ts';
 import { emptyDirectory, type LoadedLog, openLog } from './directories.ts';

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { readSalvage } from '../../src/cluster/damage/log-salvage.ts';
 import { LogFile, type LogFileOptions, readWatermark } from '../../src/disk/log-file.ts';
-import type { TestDevice } from '../../src/native/addon-disk.ts';
+import type { TestDevice } from '../../src/native/addon.ts';
 import { isZeros, realDevice } from '../support/devices.ts';
 import { emptyDirectory, openLog, segmentPath, testRoot } from './directories.ts';
 import { segmentsIn } from './harms.ts';

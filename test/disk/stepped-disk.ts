@@ -6,8 +6,7 @@ import type { HoldfastError } from '../../src/base/errors.ts';
 import type { Shortage } from '../../src/base/shortage.ts';
 import { DiskThread, type DiskThreadOptions, type Running } from '../../src/disk/disk-thread.ts';
 import { readWatermark } from '../../src/disk/log-file.ts';
-import { native } from '../../src/native/addon.ts';
-import type { TestDevice } from '../../src/native/addon-disk.ts';
+import { native, type TestDevice } from '../../src/native/addon.ts';
 import { realDevice } from '../support/devices.ts';
 import { createLog, emptyDirectory, segmentPath } from './directories.ts';
 

@@ -1,7 +1,11 @@
 import { parsing } from '../../src/cluster/shard/replicated-log.ts';
-import { native } from '../../src/native/addon.ts';
-import type { NativeLogQueue } from '../../src/native/addon-disk.ts';
-import type { NativeLogOptions, NativeLogs, NativeShardLog } from '../../src/native/addon-log.ts';
+import {
+  type NativeLogOptions,
+  type NativeLogQueue,
+  type NativeLogs,
+  type NativeShardLog,
+  native,
+} from '../../src/native/addon.ts';
 import { decodeMessage } from '../../src/net/codec/message-codec.ts';
 import type { Configuration } from '../../src/raft/configuration.ts';
 import { LIMITS, TIMERS } from '../../src/raft/limits.ts';

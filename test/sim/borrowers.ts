@@ -4,7 +4,7 @@
  */
 
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.ts';
-import type { NativeLaneSocket, NativeLogs } from '../../src/native/addon-log.ts';
+import type { NativeLaneSocket, NativeLogs } from '../../src/native/addon.ts';
 import { Field } from '../../src/raft/native-log.ts';
 import { LoanChecker } from './checkers/loans.ts';
 import type { Loans } from './loans.ts';

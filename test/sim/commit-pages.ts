@@ -1,7 +1,7 @@
 /** The commit pages of a schedule, and the socket over which standbys ask for them (rules F9 to F12). */
 import { HoldfastError } from '../../src/base/errors.ts';
 import type { PageOffer } from '../../src/cluster/sharing/commit-pages.ts';
-import type { NativeCommitPages, PageRequest } from '../../src/native/addon-read-lease.ts';
+import type { NativeCommitPages, NativePageRequest } from '../../src/native/addon.ts';
 import { check } from './checkers/violation.ts';
 import type { Clocks } from './clocks.ts';
 import type { LaneEnd } from './loans.ts';
@@ -102,7 +102,7 @@ export class Pages {
   }
 
   /** Asks the active process, which replies in a later step of its own, unless it is paused or ends before. */
-  request(standby: Process): PageRequest {
+  request(standby: Process): NativePageRequest {
     const { random, scheduler } = this.#world;
     const { host } = standby.peer;
     const active = host.process;

@@ -5,8 +5,7 @@ import {
   type LogWriter,
   type Running,
 } from '../../src/disk/disk-thread.ts';
-import { native } from '../../src/native/addon.ts';
-import type { NativeDisk, TestDevice } from '../../src/native/addon-disk.ts';
+import { type NativeDisk, native, type TestDevice } from '../../src/native/addon.ts';
 import { isZeros } from '../support/devices.ts';
 import { check } from './checkers/violation.ts';
 import type { Disk } from './disk.ts';

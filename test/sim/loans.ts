@@ -1,7 +1,6 @@
 /** The loans and lanes of a schedule (rules G11 to G13). `borrowers.ts` has the native threads of each process. */
 import { HoldfastError } from '../../src/base/errors.ts';
-import { native } from '../../src/native/addon.ts';
-import type { NativeLaneSocket } from '../../src/native/addon-log.ts';
+import { type NativeLaneSocket, native } from '../../src/native/addon.ts';
 import { Borrowers } from './borrowers.ts';
 import type { Process } from './process.ts';
 import { Random } from './random.ts';

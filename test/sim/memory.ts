@@ -1,6 +1,6 @@
 /** The memory of simulated shards, and the checks of rule H10. */
 import { targetOf } from '../../src/cluster/partial/placement-table.ts';
-import type { ShardMemory } from '../../src/native/addon-partial.ts';
+import type { ShardMemory } from '../../src/native/addon.ts';
 import { type Configuration, isNew, type PlacementTable, rowOf } from '../../src/raft/configuration.ts';
 import { check } from './checkers/violation.ts';
 import type { World } from './world.ts';

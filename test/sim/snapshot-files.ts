@@ -13,7 +13,7 @@ import { dirname } from 'node:path';
 import { ioError } from '../../src/base/errors.ts';
 import { systemError } from '../../src/base/system-error.ts';
 import type { OpenFile, SnapshotIo } from '../../src/cluster/shard/platform.ts';
-import { type NativeJob, type NativeSnapshot, native } from '../../src/native/addon.ts';
+import { type NativeJob, type NativeRdbSnapshot, native } from '../../src/native/addon.ts';
 import { step } from '../../src/rdb/corrupt.ts';
 import type { saveSnapshot, Watched } from '../../src/rdb/index.ts';
 import type { SnapshotToSave } from '../../src/rdb/save.ts';
@@ -32,7 +32,7 @@ export class VirtualSnapshotFiles implements SnapshotIo {
   readonly #process: Process;
   readonly #disk: Disk;
   readonly #descriptors = new Set<number>();
-  readonly #snapshots = new Set<NativeSnapshot>();
+  readonly #snapshots = new Set<NativeRdbSnapshot>();
   readonly #loads = new Set<NativeJob<object>>();
 
   constructor(process: Process, disk: Disk) {
@@ -110,7 +110,7 @@ export class VirtualSnapshotFiles implements SnapshotIo {
   };
 
   /** All keys are encoded at one instant, because the pace of native threads does not follow from the seed. */
-  saveStream(snapshot: NativeSnapshot): SaveStream {
+  saveStream(snapshot: NativeRdbSnapshot): SaveStream {
     this.#snapshots.add(snapshot);
     let rest: Buffer | undefined;
     const encoded = this.#work(0, () => {
@@ -198,7 +198,7 @@ function write({ snapshot, path, inPlace = false }: SnapshotToSave) {
 }
 
 /** Returns the bytes of a snapshot, as they come out of a native pipe, while virtual time stands still. */
-function encode(snapshot: NativeSnapshot): Buffer {
+function encode(snapshot: NativeRdbSnapshot): Buffer {
   const pipe = new native.RdbPipe();
   const job = snapshot.stream(pipe, 0);
   const pieces: Buffer[] = [];

@@ -1,8 +1,7 @@
 import { PartialModeMachine } from '../../src/cluster/partial/worker/partial-machine.ts';
 import type { ReplicatedLog } from '../../src/cluster/shard/replicated-log.ts';
 import type { MachineState } from '../../src/cluster/shard/state-machine.ts';
-import { native } from '../../src/native/addon.ts';
-import type { ShardMemory } from '../../src/native/addon-partial.ts';
+import { native, type ShardMemory } from '../../src/native/addon.ts';
 import { Field } from '../../src/raft/native-log.ts';
 import type { Entry, EntryId, LogIndex } from '../../src/raft/types.ts';
 import type { Page } from './commit-pages.ts';

@@ -1,7 +1,7 @@
 /** Devices for native log files, and an independent reader of what they are asked to write. */
 import { fdatasyncSync, writeSync } from 'node:fs';
 import { ByteReader } from '../../src/disk/byte-cursor.ts';
-import type { TestDevice } from '../../src/native/addon-disk.ts';
+import type { TestDevice } from '../../src/native/addon.ts';
 import type { EntryId, HardState } from '../../src/raft/types.ts';
 
 /** Returns the result of a system call, or its negative error number. */

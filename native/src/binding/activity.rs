@@ -1,4 +1,5 @@
-//! The statistics of Redis clients. `src/native/addon-activity.ts` describes the functions.
+//! The statistics of Redis clients. `id` is the first keyspace of the store. The functions that record do nothing if it
+//! no longer exists.
 
 use super::runtime::guard::{Refused, guarded};
 use crate::activity::{CommandCounts, Counts, Thresholds, Traffic};
@@ -9,14 +10,20 @@ use napi::bindgen_prelude::{Buffer, BufferSlice};
 use napi_derive::napi;
 use std::sync::Arc;
 
-/// See [`CommandCounts`].
-#[napi(object)]
+/// The statistics of a command. See [`CommandCounts`].
+#[napi(object, js_name = "CommandStatistics")]
 pub struct CommandReport {
+    /// In lower case, such as `get` or `client|list`.
     pub name: String,
+    /// Calls that have run, including the failed ones.
     pub calls: f64,
+    /// The total time of these calls.
     pub micros: f64,
     pub failed: f64,
+    /// Calls that were refused before they could run.
     pub rejected: f64,
+    /// The buckets that are not empty, in ascending order.
+    #[napi(ts_type = "Array<[microsMax: number, calls: number]>")]
     pub histogram: Vec<(f64, f64)>,
 }
 
@@ -56,12 +63,17 @@ impl From<Traffic> for TrafficReport {
 #[napi(object)]
 pub struct ActivityReport {
     pub total: TrafficReport,
+    /// The average of the last 1.6 seconds.
     pub per_second: TrafficReport,
+    #[napi(ts_type = "Array<[code: string, count: number]>")]
     pub errors: Vec<(String, f64)>,
     pub error_replies: f64,
+    /// The numbers of reads from connections, and of writes to them.
     pub reads: f64,
     pub writes: f64,
     pub slow_log_length: u32,
+    /// The samples of the latency monitor, with the oldest first.
+    #[napi(ts_type = "Array<[atSeconds: number, ms: number]>")]
     pub spikes: Vec<(f64, f64)>,
     pub worst_spike_ms: f64,
 }
@@ -72,24 +84,30 @@ pub struct SlowReport {
     pub id: f64,
     pub at_seconds: f64,
     pub micros: f64,
+    /// The shortened request, with one character for each byte.
     pub argv: Vec<String>,
+    /// The address, a space and the name.
     pub client: String,
 }
 
-/// See [`Thresholds`].
+/// Which commands are slow. See [`Thresholds`].
 #[napi(object)]
 pub struct SlowThresholds {
+    /// `slowlog-log-slower-than`.
     pub slow_micros: i64,
+    /// `slowlog-max-len`.
     pub entries_max: u32,
+    /// `latency-monitor-threshold`.
     pub spike_ms: i64,
 }
 
-/// The counters of a keyspace.
+/// The counters of a shard. They include the commands of the application and of the log.
 #[napi(object)]
 pub struct KeyspaceCounters {
     pub hits: f64,
     pub misses: f64,
     pub changes: f64,
+    /// The largest sample of the memory. The cron thread takes one at most a second after a write.
     pub peak_bytes: f64,
     pub scripts: u32,
     pub libraries: u32,
@@ -97,10 +115,13 @@ pub struct KeyspaceCounters {
     pub script_bytes: f64,
     pub library_bytes: f64,
     pub lua_bytes: f64,
+    /// The time of the searches for expired keys, and the number of those that have left some.
     pub sweep_ms: f64,
     pub unfinished_sweeps: f64,
+    /// The time above the memory limit: in the present period, and in all periods.
     pub exceeded_ms: f64,
     pub total_exceeded_ms: f64,
+    /// The keys in all client-side caches of the store.
     pub tracked_items: f64,
 }
 
@@ -112,14 +133,14 @@ fn nanos(ms: f64) -> u64 {
     (ms * 1e6) as u64
 }
 
-/// Counts a call. Returns whether it belongs in the slow log.
+/// Counts a call of a known command. `error`: the text of its error. Returns whether it belongs in the slow log.
 #[napi(catch_unwind)]
 pub fn record_command(id: u32, name: String, ms: f64, error: Option<String>) -> bool {
     let error = error.as_deref().map(str::as_bytes);
     find(id).is_ok_and(|found| found.activity.record(&name, nanos(ms), error))
 }
 
-/// Counts a request that was refused.
+/// Counts a request that was refused. `name` is empty for an unknown command.
 #[napi(catch_unwind)]
 pub fn record_rejection(id: u32, name: String, error: String) {
     if let Ok(found) = find(id) {
@@ -136,7 +157,7 @@ pub fn record_traffic(id: u32, input_bytes: f64, output_bytes: f64) {
     }
 }
 
-/// Adds a request to the slow log.
+/// Adds a request to the slow log. `client`: the address, a space and the name.
 #[napi(catch_unwind)]
 pub fn log_slow_command(id: u32, argv: Vec<BufferSlice<'_>>, ms: f64, client: String) {
     if let Ok(found) = find(id) {
@@ -145,13 +166,14 @@ pub fn log_slow_command(id: u32, argv: Vec<BufferSlice<'_>>, ms: f64, client: St
     }
 }
 
-/// Opens a trace for the scripts of a request. Returns its id, or 0 if the store is closed.
+/// Starts to collect the commands of scripts for `MONITOR`. Returns an id for [`take_trace`], or 0 if the store is
+/// closed.
 #[napi(catch_unwind)]
 pub fn open_trace(id: u32) -> f64 {
     find(id).map_or(0.0, |found| found.activity.lock().traces.open() as f64)
 }
 
-/// Closes a trace, and returns the commands of each script.
+/// Ends a trace. Returns for each script its commands as RESP arrays, in which the database precedes the name.
 #[napi(catch_unwind)]
 pub fn take_trace(id: u32, trace: f64) -> Vec<Buffer> {
     let scripts = find(id).map(|found| found.activity.lock().traces.take(trace as u64));
@@ -195,7 +217,7 @@ pub fn activity(id: u32) -> Result<ActivityReport, Refused> {
     })
 }
 
-/// Returns the newest `count` entries of the slow log.
+/// Returns at most `count` entries, with the newest first.
 #[napi(catch_unwind)]
 pub fn slow_log(id: u32, count: f64) -> Result<Vec<SlowReport>, Refused> {
     let latin1 = |bytes: &Vec<u8>| bytes.iter().copied().map(char::from).collect();
@@ -233,7 +255,10 @@ pub fn slow_thresholds(id: u32, wanted: Option<SlowThresholds>) -> Result<SlowTh
 
 /// Clears `slowLog`, `spikes` or `counts`.
 #[napi(catch_unwind)]
-pub fn reset_activity(id: u32, part: String) -> Result<(), Refused> {
+pub fn reset_activity(
+    id: u32,
+    #[napi(ts_arg_type = "'counts' | 'slowLog' | 'spikes'")] part: String,
+) -> Result<(), Refused> {
     let found = find(id)?;
     let mut recorded = found.activity.lock();
     match part.as_str() {
@@ -254,7 +279,7 @@ pub fn reset_activity(id: u32, part: String) -> Result<(), Refused> {
     Ok(())
 }
 
-/// Returns the counters of a keyspace.
+/// Returns the counters of a keyspace. `id` can be any shard.
 #[napi(catch_unwind)]
 pub fn keyspace_counters(id: u32) -> Result<KeyspaceCounters, Refused> {
     let keyspace = &find(id)?.keyspace;
@@ -289,20 +314,20 @@ pub fn keyspace_counters(id: u32) -> Result<KeyspaceCounters, Refused> {
     })
 }
 
-/// Estimates the average milliseconds until an expiry for each database.
+/// Estimates the average milliseconds until an expiry for each database of a shard.
 #[napi(catch_unwind)]
 pub fn average_ttls(id: u32) -> Result<Vec<f64>, Refused> {
     Ok(find(id)?.keyspace.average_ttls().into())
 }
 
-/// Sets whether the commands of this thread leave access times unchanged.
+/// Sets whether the commands of this thread leave the access times of keys unchanged.
 #[napi(catch_unwind)]
 pub fn set_no_touch(is_on: bool) {
     NO_TOUCH.set(is_on);
 }
 
-/// Returns the numbers of values that the background thread has to free, and has freed.
-#[napi(catch_unwind)]
+/// Returns the numbers of large values that are freed in the background, for the whole process.
+#[napi(catch_unwind, ts_return_type = "[pending: number, freed: number]")]
 pub fn lazy_free_counts() -> (f64, f64) {
     let (pending, freed) = lazy_free::counts();
     (pending as f64, freed as f64)
@@ -314,7 +339,7 @@ pub fn recovered_log_bytes() -> f64 {
     crate::disk::RECOVERED_BYTES.load(std::sync::atomic::Ordering::Relaxed) as f64
 }
 
-/// Whether a text matches a pattern as in `KEYS`, or `None` if the pattern needs too many steps.
+/// Whether a text matches a pattern as in `KEYS`, or `null` if the pattern needs too many steps.
 #[napi(catch_unwind)]
 pub fn matches_glob(pattern: String, text: String) -> Option<bool> {
     glob::try_matches(pattern.as_bytes(), text.as_bytes())

@@ -1,4 +1,5 @@
-//! The stream for Redis replicas. `src/native/addon-backlog.ts` documents the functions.
+//! The stream for Redis replicas. Offsets count its bytes. `id` is the keyspace of the first shard. All functions throw
+//! `CLOSED`.
 
 use super::calls::blocked_clients::socket_by_id;
 use super::files::rdb::{closed, keyspace_of};
@@ -48,7 +49,8 @@ impl BacklogReader {
         self.replication_id.clone()
     }
 
-    /// See [`Backlog::read`].
+    /// Returns up to 64 KiB from `offset` on. After an empty result, the next write wakes the thread. Returns `null` if
+    /// the replica cannot continue at this offset. See [`Backlog::read`].
     #[napi(catch_unwind)]
     pub fn read(&self, offset: i64) -> Option<Buffer> {
         let bytes = self.backlog.upgrade()?.read(&self.inbox, offset.try_into().ok()?);
@@ -72,7 +74,7 @@ impl BacklogReader {
     }
 }
 
-/// See [`Backlog::attach`].
+/// Adds a replica. A new stream gets `new_id`. `field_expiries`: whether the replica supports expiring hash fields.
 #[napi(catch_unwind)]
 pub fn backlog_attach(
     env: Env,
@@ -92,6 +94,7 @@ pub fn backlog_attach(
 }
 
 /// Takes a snapshot for one attached replica. It has the expiries of hash fields only if the stream keeps them current.
+/// Returns null while another snapshot exists.
 #[napi(catch_unwind)]
 pub fn backlog_snapshot(
     ids: Vec<u32>,
@@ -108,13 +111,13 @@ pub fn backlog_snapshot(
     take(ids, options)
 }
 
-/// See [`Backlog::mark`].
+/// Returns an offset at which a replica can begin without a snapshot. See [`Backlog::mark`].
 #[napi(catch_unwind)]
 pub fn backlog_mark(id: u32) -> Result<f64, Refused> {
     Ok(backlog_of(id)?.mark() as f64)
 }
 
-/// See [`Backlog::send`].
+/// Appends a command without keys, and returns the offset before it. See [`Backlog::send`].
 #[napi(catch_unwind)]
 pub fn backlog_send(id: u32, argv: Vec<String>) -> Result<f64, Refused> {
     let argv: Vec<_> = argv.iter().map(String::as_bytes).collect();
@@ -141,7 +144,7 @@ pub struct BacklogReplica {
 /// The state of a backlog.
 #[napi(object)]
 pub struct BacklogState {
-    /// The replication id.
+    /// The replication id. Empty while writes are not recorded.
     pub id: String,
     /// The offset of the oldest byte.
     pub start: f64,
@@ -186,7 +189,7 @@ pub fn backlog_incomplete_hash(id: u32) -> Result<Option<Buffer>, Refused> {
     })
 }
 
-/// Returns an RDB file without keys.
+/// Returns an RDB file that is empty, or has only the function libraries.
 #[napi(catch_unwind)]
 pub fn rdb_without_keys(id: u32, with_functions: bool) -> Result<Buffer, Refused> {
     let empty = Keyspace::new();

@@ -1,4 +1,5 @@
-//! Reads for the console. `src/native/addon-browse.ts` describes the functions.
+//! Reads for the console. They read the memory of this process, and change no access time. `id` is the keyspace of a
+//! shard.
 
 use super::activity::find;
 use super::runtime::guard::{Refused, guarded};
@@ -18,36 +19,51 @@ const POSITION_SHIFT: u32 = u64::BITS - SCAN_CURSOR_BITS;
 pub struct KeyQuery {
     pub database: u8,
     pub prefix: Buffer,
+    /// A glob pattern for the whole name.
     pub pattern: Option<Buffer>,
+    /// Glob patterns of which one must match, from the ACL. Default: all keys are allowed.
     pub allowed: Option<Vec<Buffer>>,
+    /// The results of `TYPE` that are wanted.
     pub types: Vec<String>,
+    /// The approximate number of keys to look at, including those that do not match.
     pub count: u32,
+    /// Longer names are cut.
     pub name_bytes_max: u32,
 }
 
-/// Some keys with their facts.
+/// Some keys. They are packed, because an object for each key would take longer than reading it.
 #[napi(object)]
 pub struct KeyBatch {
+    /// The names, without separators.
     pub names: Buffer,
+    /// Four numbers for each key: the whole length of its name, its index in `types`, its memory, and its `PTTL`.
     pub facts: Float64Array,
+    /// The cursor for the next call, or 0 after the last key.
     pub cursor: f64,
+    /// The part of the shard that has been read, from 0 to 1.
     pub done: f64,
 }
 
-/// See [`Window`].
+/// Selects a part of a value. Hashes and sets are in the order of insertion. See [`Window`].
 #[napi(object)]
 pub struct ValueWindow {
+    /// For a stream, the smallest id, such as `0-0`.
     pub from_id: String,
+    /// The number of elements to skip.
     pub skip: f64,
+    /// The greatest number of elements. There are fewer if their cells are long.
     pub rows: u32,
+    /// The first byte of each cell, and the greatest number of its bytes.
     pub offset: f64,
     pub cell_bytes: u32,
 }
 
-/// See [`Row`].
+/// An element, such as a field and its value. A string has one row with one cell. See [`Row`].
 #[napi(object)]
 pub struct ValueRow {
+    #[napi(ts_type = "Array<[selected: Buffer, wholeLength: number]>")]
     pub cells: Vec<(Buffer, f64)>,
+    /// The number of further cells of a stream entry.
     pub omitted: f64,
 }
 
@@ -57,7 +73,9 @@ pub struct ValuePart {
     pub type_name: String,
     pub encoding: String,
     pub memory: f64,
+    /// -1 without an expiry.
     pub ttl_ms: f64,
+    /// The bytes of a string, or the number of elements.
     pub length: f64,
     pub rows: Vec<ValueRow>,
     pub has_more: bool,
@@ -78,7 +96,8 @@ fn ttl_of(facts: KeyFacts) -> f64 {
     facts.ttl_ms.map_or(-1.0, |ms| ms as f64)
 }
 
-/// Returns the next keys of a shard that match `query`.
+/// Returns the next keys of a shard that match `query`. The first cursor is 0. Throws `ERR` if the pattern needs too
+/// many steps.
 #[napi(catch_unwind)]
 pub fn browse_keys(id: u32, cursor: f64, query: KeyQuery) -> Result<KeyBatch, Refused> {
     guarded(|| {
@@ -134,7 +153,7 @@ impl From<Row> for ValueRow {
     }
 }
 
-/// Returns a part of the value of a key, or `None` if the shard does not have the key.
+/// Returns `null` if the shard does not have the key.
 #[napi(catch_unwind)]
 pub fn browse_value(
     id: u32,

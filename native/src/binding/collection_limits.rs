@@ -5,32 +5,20 @@ use crate::keyspace::Keyspace;
 use crate::value::{Limits, LimitsRef};
 use napi_derive::napi;
 
-/// The options of Redis with the same names. See `Limits`.
-#[napi(object)]
+/// The option `limits`. `CollectionLimits` in `src/native/collection-limits.ts` describes the fields to users.
+#[napi(object, js_name = "NativeCollectionLimits")]
 pub struct CollectionLimits {
-    /// Fields of a listpack hash.
     pub hash_max_listpack_entries: u32,
-    /// Bytes of a field or value in a listpack hash.
     pub hash_max_listpack_value: u32,
-    /// Members of an intset.
     pub set_max_intset_entries: u32,
-    /// Members of a listpack set.
     pub set_max_listpack_entries: u32,
-    /// Bytes of a member in a listpack set.
     pub set_max_listpack_value: u32,
-    /// Members of a listpack sorted set.
     pub zset_max_listpack_entries: u32,
-    /// Bytes of a member in a listpack sorted set.
     pub zset_max_listpack_value: u32,
-    /// Size of a list node.
     pub list_max_listpack_size: i32,
-    /// Bytes of a sparse HyperLogLog.
     pub hll_sparse_max_bytes: u32,
-    /// Bytes of a node of a stream.
     pub stream_node_max_bytes: u32,
-    /// Entries of a node of a stream.
     pub stream_node_max_entries: u32,
-    /// Nominal milliseconds of a script.
     pub lua_time_limit: u32,
 }
 

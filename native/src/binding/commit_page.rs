@@ -1,4 +1,5 @@
-//! Opens, offers and attaches commit pages (rule F9). `src/native/addon-read-lease.ts` documents the functions.
+//! Opens, offers and attaches commit pages (rule F9). `id` is that of a state machine. All functions also work while it
+//! executes an entry on another thread.
 
 use super::log::{LaneSocket, lane_socket_of};
 use super::runtime::guard::{Refused, finalize};
@@ -19,7 +20,8 @@ fn machine_ns() -> io::Result<u64> {
     Ok(boottime_ns().saturating_add_signed(-boottime_offset_ns()?))
 }
 
-/// See [`PageView::open`].
+/// Opens a commit page in which all keys are dirty up to `commit`. Without `is_shared`, only this process can attach.
+/// Throws `IO`. See [`PageView::open`].
 #[napi(catch_unwind)]
 pub fn machine_open_page(id: u32, name: String, commit: f64, is_shared: bool) -> Result<(), Refused> {
     let memory = match is_shared {
@@ -31,7 +33,7 @@ pub fn machine_open_page(id: u32, name: String, commit: f64, is_shared: bool) ->
     Ok(())
 }
 
-/// See [`PageView::renew`].
+/// On the voter, sets until when the page serves reads, in milliseconds of the lease clock. 0 stops them.
 #[napi(catch_unwind)]
 pub fn machine_renew_page(id: u32, until_ms: f64) -> Result<(), Refused> {
     if let Some(page) = registered(id)?.machine.page() {
@@ -47,20 +49,20 @@ pub fn machine_drop_page(id: u32) -> Result<(), Refused> {
     Ok(())
 }
 
-/// See [`PageView::is_open`].
+/// Whether the state machine has a page that its voter has not closed. See [`PageView::is_open`].
 #[napi(catch_unwind)]
 pub fn machine_has_open_page(id: u32) -> Result<bool, Refused> {
     Ok(registered(id)?.machine.page().is_some_and(|page| page.is_open()))
 }
 
-/// See [`PageView::newest`].
+/// Returns the newest index that the voter has marked in the page, or null without an open page.
 #[napi(catch_unwind)]
 pub fn machine_newest_in_page(id: u32) -> Result<Option<f64>, Refused> {
     let newest = registered(id)?.machine.page().and_then(|page| page.newest());
     Ok(newest.map(|index| index as f64))
 }
 
-/// See [`crate::keyspace::MachineState::simulate_clock`].
+/// For the simulator: replaces the lease clock by which reads and intents are judged, until the next call.
 #[napi(catch_unwind)]
 pub fn machine_simulate_clock(id: u32, now_ms: f64) -> Result<(), Refused> {
     let now_ns = (now_ms * NS_PER_MS) as u64;
@@ -70,7 +72,7 @@ pub fn machine_simulate_clock(id: u32, now_ms: f64) -> Result<(), Refused> {
 
 finalize!(CommitPages, PageRequest);
 
-/// The pages that a voter offers.
+/// The commit pages that a voter offers, at most one for each shard.
 #[napi(custom_finalize)]
 pub struct CommitPages(Vec<Arc<PageMemory>>);
 
@@ -87,7 +89,8 @@ pub fn commit_pages_of(ids: Vec<u32>) -> Result<CommitPages, Refused> {
 
 #[napi]
 impl CommitPages {
-    /// Sends the pages over a connected socket, after the time on the first line and `refusal` on the second.
+    /// Sends the pages over a connected socket, after the time on the first line and `refusal` on the second. Does not
+    /// block. A `refusal` becomes the receiver's error. Throws `IO`.
     #[napi(catch_unwind)]
     pub fn send(&self, socket: i32, refusal: String) -> Result<(), Refused> {
         let memories = Vec::from_iter(self.0.iter().filter_map(|page| page.as_shared()));
@@ -122,7 +125,7 @@ pub struct PageRequest {
     sent_ns: u64,
 }
 
-/// Connects to the socket at `path`.
+/// Connects to the socket at `path`, without blocking. Throws `IO`.
 #[napi(catch_unwind)]
 pub fn commit_pages_request(path: String) -> Result<PageRequest, Refused> {
     let explained = |error: io::Error| match error.kind() {
@@ -165,13 +168,13 @@ impl PageRequest {
 
 #[napi]
 impl PageRequest {
-    /// Returns the pages, or null if the voter has not replied yet.
+    /// Returns the pages, or null if the voter has not replied yet. Throws `IO`.
     #[napi(catch_unwind)]
     pub fn receive(&self) -> Result<Option<CommitPages>, Refused> {
         self.try_receive().map_err(refused)
     }
 
-    /// Returns the connection for a lane, once the pages have arrived.
+    /// Returns the connection for a lane, once the pages have arrived. It outlives `close`. Throws `IO`.
     #[napi(catch_unwind)]
     pub fn lane_socket(&self) -> Result<LaneSocket, Refused> {
         lane_socket_of(self.receiver.as_ref().map_or(-1, MemoryReceiver::descriptor))

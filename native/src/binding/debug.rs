@@ -1,4 +1,4 @@
-//! Commands of Redis clients that apply to one process. `src/native/addon-activity.ts` describes the functions.
+//! Commands of Redis clients that apply to one process.
 
 use super::activity::find;
 use super::runtime::guard::Refused;
@@ -10,7 +10,7 @@ fn error_of(result: CommandResult) -> Option<String> {
     result.err().map(|status| status.text().into_owned())
 }
 
-/// `SCRIPT KILL`. Returns the text of its error.
+/// `SCRIPT KILL`: stops the running script of a shard. Returns the text of an error, or null.
 #[napi(catch_unwind)]
 pub fn kill_script(id: u32) -> Result<Option<String>, Refused> {
     Ok(error_of(command::kill_script(
@@ -18,13 +18,13 @@ pub fn kill_script(id: u32) -> Result<Option<String>, Refused> {
     )))
 }
 
-/// Removes and returns the warnings about scripts that were stopped after a write.
+/// Removes and returns the warnings about scripts of a shard that were stopped after a write.
 #[napi(catch_unwind)]
 pub fn take_script_stops(id: u32) -> Vec<String> {
     find(id).map_or(Vec::new(), |found| found.keyspace.scripts().take_stops())
 }
 
-/// `DEBUG RELOAD`. Returns the text of its error.
+/// `DEBUG RELOAD`: converts each value of a shard to the RDB format and back. Returns the text of an error, or null.
 #[napi(catch_unwind)]
 pub fn reload_values(id: u32) -> Result<Option<String>, Refused> {
     const HAS_LOG: &str =
@@ -37,7 +37,7 @@ pub fn reload_values(id: u32) -> Result<Option<String>, Refused> {
     })
 }
 
-/// `DEBUG SET-ACTIVE-EXPIRE`.
+/// `DEBUG SET-ACTIVE-EXPIRE`: sets whether the cron thread removes the expired keys of a shard.
 #[napi(catch_unwind)]
 pub fn set_active_expire(id: u32, is_on: bool) -> Result<(), Refused> {
     find(id)?.keyspace.keeps_expired.store(!is_on, Relaxed);

@@ -296,7 +296,7 @@ pub fn is_wall_synchronized() -> bool {
     clock::is_wall_synchronized()
 }
 
-/// See [`crate::platform::filter_may_kill`].
+/// Whether a seccomp filter may kill this process for a system call that hardened services forbid, such as `chown`.
 #[napi(catch_unwind)]
 pub fn filter_may_kill() -> bool {
     crate::platform::filter_may_kill()

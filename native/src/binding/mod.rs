@@ -3,6 +3,9 @@
 //! Frequent functions are raw callbacks with the keyspace as their data pointer. A read crosses the boundary
 //! once, and copies its argument and its result once. Commands decide nothing here: this layer checks the
 //! JavaScript types of arguments, and converts errors to instances of the registered class.
+//!
+//! `npm run addon-types` generates TypeScript from the `#[napi]` items and their comments. `src/native/addon.ts` declares
+//! the raw callbacks.
 
 mod activity;
 mod backlog;

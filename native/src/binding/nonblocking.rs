@@ -1,15 +1,15 @@
-//! Lets JavaScript control the non-blocking scope of its thread. `src/native/addon-nonblocking.ts` describes the functions.
+//! Lets JavaScript control the non-blocking scope of its thread.
 
 use crate::nonblocking::{self, Scope};
 use napi_derive::napi;
 
-/// See [`nonblocking::set_overdue`].
+/// While set, the reads of this thread's asynchronous handles share one budget. See [`nonblocking::set_overdue`].
 #[napi(catch_unwind)]
 pub fn set_overdue(is_overdue: bool) {
     nonblocking::set_overdue(is_overdue);
 }
 
-/// Begins or ends a [`Scope::Inspection`].
+/// Begins or ends a [`Scope::Inspection`]. Only `inspect` may call this.
 #[napi(catch_unwind)]
 pub fn set_inspecting(is_on: bool) {
     let scope = if is_on {

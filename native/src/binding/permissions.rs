@@ -1,4 +1,4 @@
-//! The permissions of Redis clients. `src/native/addon-activity.ts` describes the function.
+//! The permissions of Redis clients.
 
 use crate::command::args::{QUOTED_BYTES_MAX, quoted_start};
 use crate::command::permissions::{self, Denial};
@@ -6,8 +6,12 @@ use crate::version::LOCAL;
 use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
 
-/// Returns the reason and the object of a denial, or `None` if the request is allowed.
-#[napi(catch_unwind)]
+/// Returns the reason and the object of a denial, or `None` if the request is allowed. `permissions` are encoded. For
+/// `lookup`, the object is the option of `SORT` that could read any key.
+#[napi(
+    catch_unwind,
+    ts_return_type = "[reason: 'command' | 'key' | 'channel' | 'lookup', object: string] | null"
+)]
 pub fn denial_of(permissions: BufferSlice<'_>, argv: Vec<BufferSlice<'_>>) -> Option<(String, String)> {
     let argv: Vec<&[u8]> = argv.iter().map(|argument| &**argument).collect();
     let (reason, object) = match permissions::denial_of(&permissions, &argv, LOCAL)? {

@@ -210,8 +210,9 @@ fn refused(error: &ApplyError) -> Refused {
 }
 
 /// Creates a state machine with an empty keyspace and returns the id of the keyspace. With `sibling`, it shares the
-/// memory limit of that state machine. `collections` replaces the default limits of collection encodings. The state machine of
-/// a worker thread is closed when the thread ends.
+/// memory limit of that state machine. `collections` replaces the default limits of collection encodings. The state
+/// machine of a worker thread is closed when the thread ends. Only its log changes the keyspace, so `attach` accepts the
+/// id with all modes but `plain`.
 #[napi(catch_unwind)]
 pub fn machine_create(
     env: Env,
@@ -322,7 +323,7 @@ pub fn machine_close(id: u32) {
 /// Applies the entry at `index`, without requests if `payload` is null. Returns the outcomes of the session `own`, null for none.
 /// Returns false if the apply thread needs longer than `wait_ms` for its part of the entry. Then the next call is
 /// [`machine_collect`], after [`machine_wake_at_end`] or [`machine_is_executing`] has reported the end.
-#[napi(catch_unwind)]
+#[napi(catch_unwind, ts_return_type = "Buffer | null | false")]
 pub fn machine_apply<'env>(
     env: &'env Env,
     id: u32,
@@ -383,18 +384,18 @@ pub(super) fn encoded(env: &Env, bytes: Vec<u8>) -> Result<Option<BufferSlice<'_
         .map_err(|error| Refused::new(FAULTED, format!("the replies of an entry need a Buffer: {error}")))
 }
 
-/// [`Clocks`] for JavaScript.
-#[napi(object)]
+/// The clocks of the leader that made a log entry (rule D3), in Unix milliseconds.
+#[napi(object, js_name = "NativeGroupTime")]
 pub struct GroupTime {
-    /// See [`Clocks::group_ms`].
+    /// The group clock. Keys expire by it. See [`Clocks::group_ms`].
     pub group_ms: f64,
-    /// See [`Clocks::wall_ms`].
+    /// The leader's wall clock. Absolute times refer to it. See [`Clocks::wall_ms`].
     pub wall_ms: f64,
-    /// See [`Clocks::trusted_ms`].
+    /// What the last accepted wall clock would show. It does not count outages since then. 0: none was accepted yet.
     pub trusted_ms: f64,
-    /// See [`Clocks::added_ms`].
+    /// The sum of all times that were added to the group clock after outages. See [`Clocks::added_ms`].
     pub added_ms: f64,
-    /// See [`Clocks::outage_pending`].
+    /// Whether the length of the last outage is still unknown, because no wall clock was accepted since.
     pub outage_pending: bool,
 }
 
@@ -422,16 +423,17 @@ impl From<GroupTime> for Clocks {
     }
 }
 
-/// The content of a snapshot except the keys.
-#[napi(object)]
+/// The content of a shard's snapshot besides the keys.
+#[napi(object, js_name = "NativeMachineState")]
 pub struct MachineState {
-    /// See [`StateMachine::version`].
+    /// The highest cluster version of an applied entry. It determines the layout of `sessions`.
     pub version: u32,
     /// The clocks of the newest applied entry.
     pub time: GroupTime,
     /// The sessions.
     pub sessions: Buffer,
-    /// See [`Terms`].
+    /// The first entry of each of the newest 1,024 terms, in ascending order (rule P5), with the CRC-32 of its data
+    /// (rule B4). See [`Terms`].
     pub terms: Vec<FirstEntry>,
 }
 
@@ -443,6 +445,7 @@ pub struct FirstEntry {
     /// The term.
     pub term: f64,
     /// See [`TermStart::crc`].
+    #[napi(ts_type = "number | undefined")]
     pub crc: Option<u32>,
 }
 
@@ -512,7 +515,7 @@ pub fn machine_restore(id: u32, index: f64, state: MachineState) -> Result<(), R
     })
 }
 
-/// Publishes the end of the lease, in milliseconds of the lease clock; 0 for none.
+/// Publishes the end of the lease, in milliseconds of the lease clock; 0 for none. All threads see it at once.
 #[napi(catch_unwind)]
 pub fn machine_set_lease(id: u32, until_ms: f64) -> Result<(), Refused> {
     registered(id)?

@@ -1,4 +1,4 @@
-//! Subscribers to messages and changed keys. `src/native/addon-subscriber.ts` documents the methods.
+//! Subscribers to messages and changed keys.
 
 use super::calls::blocked_clients::socket_by_id;
 use super::calls::handle::keyspaces;
@@ -25,7 +25,8 @@ fn topic_of(number: u32) -> Topic {
     Topic::ALL[number as usize]
 }
 
-/// An inbox and its subscriptions. They end with `close`, or with the thread.
+/// An inbox and its subscriptions. They end with `close`, or with the thread. Any thread adds messages, and wakes the
+/// owner if the inbox was empty.
 #[napi(custom_finalize)]
 pub struct Subscriber {
     /// Empty after `close`.
@@ -48,37 +49,38 @@ impl Subscriber {
         self.inbox.id() as f64
     }
 
-    /// See [`Inbox::bytes`].
+    /// The memory of the messages in the inbox. See [`Inbox::bytes`].
     #[napi(getter, catch_unwind)]
     pub fn unread_bytes(&self) -> f64 {
         self.inbox.bytes() as f64
     }
 
-    /// See [`Inbox::next_number`].
+    /// The number of the oldest message. The messages of all inboxes are numbered in the order of their arrival. An
+    /// empty inbox has the lowest number that its next message can have. See [`Inbox::next_number`].
     #[napi(getter, catch_unwind)]
     pub fn next_number(&self) -> f64 {
         self.inbox.next_number() as f64
     }
 
-    /// See [`Inbox::has_skipped`].
+    /// Whether messages were lost because this process has skipped log entries (rule S13), rather than in an overflow.
     #[napi(getter, catch_unwind)]
     pub fn has_skipped(&self) -> bool {
         self.inbox.has_skipped()
     }
 
-    /// See [`Inbox::set_limit`]. Infinity removes the limit.
+    /// Sets the memory above which the inbox overflows. Default: 32 MiB. Infinity removes the limit.
     #[napi(catch_unwind)]
     pub fn set_limit(&self, bytes: f64) {
         self.inbox.set_limit(bytes as usize);
     }
 
-    /// See [`Broker::subscribe`].
+    /// Returns false if the subscriptions need too much memory. See [`Broker::subscribe`].
     #[napi(catch_unwind)]
-    pub fn subscribe(&self, topic: u32, name: &[u8]) -> bool {
+    pub fn subscribe(&self, #[napi(ts_arg_type = "Topic")] topic: u32, name: &[u8]) -> bool {
         !self.shards.is_empty() && self.broker.subscribe(&self.inbox, topic_of(topic), name)
     }
 
-    /// Subscribes to the keys of a request. Returns false if there are too many subscriptions.
+    /// Subscribes to the next change of each key of a request. Returns false like `subscribe`.
     #[napi(catch_unwind)]
     pub fn track(&self, argv: Vec<Buffer>) -> bool {
         let argv: Vec<&[u8]> = argv.iter().map(|arg| &**arg).collect();
@@ -90,17 +92,18 @@ impl Subscriber {
 
     /// See [`Broker::unsubscribe`].
     #[napi(catch_unwind)]
-    pub fn unsubscribe(&self, topic: u32, name: &[u8]) {
+    pub fn unsubscribe(&self, #[napi(ts_arg_type = "Topic")] topic: u32, name: &[u8]) {
         self.broker.unsubscribe(&self.inbox, topic_of(topic), name);
     }
 
-    /// See [`Inbox::mute`].
+    /// Sets whether the writes of this thread cause no invalidations. See [`Inbox::mute`].
     #[napi(catch_unwind)]
     pub fn mute(&self, is_muted: bool) {
         Inbox::mute(is_muted.then(|| self.inbox.id()));
     }
 
-    /// See [`Inbox::take`]. Returns null after an overflow.
+    /// Removes about 64 KiB of messages, as RESP arrays or pushes. With `before`, only messages with a lower number are
+    /// removed. Returns `null` after an overflow.
     #[napi(catch_unwind)]
     pub fn take(&self, as_push: bool, before: Option<f64>) -> Option<Buffer> {
         let before = before.map_or(u64::MAX, |number| number as u64);
@@ -109,8 +112,9 @@ impl Subscriber {
             .map(Buffer::from)
     }
 
-    /// Returns a page of [`history::read`] as RESP: an array with the position and the key of each change, and
-    /// with the position of the next page.
+    /// Returns a RESP array with `[position, key]` for each change, and with the `[position]` of the next page. Without
+    /// `after`, the page is empty. With partial replication, the last position is followed by the numbers of the shards
+    /// for which only `HOLDFAST.PAGE` on the leader returns further changes. Throws `POSITION_LOST`.
     #[napi(catch_unwind)]
     pub fn read_changes(&self, pattern: &[u8], after: Option<String>) -> Result<Buffer, Refused> {
         let page =
@@ -128,7 +132,8 @@ impl Subscriber {
         Ok(resp.into())
     }
 
-    /// See [`Broker::take_unreported`] and [`Broker::trim_departures`].
+    /// Returns the numbers of this process's subscribers that have changed. The next change wakes the thread. The first
+    /// call returns all local counts, and clears the remote ones.
     #[napi(catch_unwind)]
     pub fn take_counts(&self) -> Vec<SubscriberCount> {
         self.broker.trim_departures(&keyspaces(&self.shards));
@@ -141,21 +146,28 @@ impl Subscriber {
         counts.collect()
     }
 
-    /// See [`Broker::set_remote`].
+    /// Sets the number of subscribers on all other peers. See [`Broker::set_remote`].
     #[napi(catch_unwind)]
-    pub fn set_remote_count(&self, topic: u32, name: &[u8], count: u32) {
+    pub fn set_remote_count(&self, #[napi(ts_arg_type = "Topic")] topic: u32, name: &[u8], count: u32) {
         self.broker.set_remote(topic_of(topic), name, count as usize);
     }
 
-    /// See [`Broker::lower_remote`].
+    /// Like `set_remote_count`, but those that have left still count for the entries up to `indexes`, one for each
+    /// shard. See [`Broker::lower_remote`].
     #[napi(catch_unwind)]
-    pub fn lower_remote_count(&self, topic: u32, name: &[u8], count: u32, indexes: Vec<f64>) {
+    pub fn lower_remote_count(
+        &self,
+        #[napi(ts_arg_type = "Topic")] topic: u32,
+        name: &[u8],
+        count: u32,
+        indexes: Vec<f64>,
+    ) {
         let indexes = indexes.into_iter().map(|index| index as u64).collect();
         self.broker
             .lower_remote(topic_of(topic), name, count as usize, indexes);
     }
 
-    /// See [`Broker::delivered_indexes`].
+    /// Returns for each shard the last entry whose messages can have reached a subscriber in this process.
     #[napi(catch_unwind)]
     pub fn delivered_indexes(&self) -> Vec<f64> {
         let indexes = self.broker.delivered_indexes(&keyspaces(&self.shards));
@@ -182,6 +194,7 @@ fn lost(error: ReadError) -> Refused {
 #[napi(object)]
 pub struct SubscriberCount {
     /// The number of a [`Topic`].
+    #[napi(ts_type = "Topic")]
     pub topic: u32,
     /// The channel or pattern.
     pub name: Buffer,
@@ -189,7 +202,7 @@ pub struct SubscriberCount {
     pub count: u32,
 }
 
-/// Creates a subscriber for the store with these keyspaces. It wakes this thread through `socket`.
+/// Creates a subscriber for the store with these keyspaces. It wakes this thread through `socket`. Throws `CLOSED`.
 #[napi(catch_unwind)]
 pub fn subscriber_open(env: Env, ids: Vec<u32>, socket: i64) -> Result<Subscriber, Refused> {
     let shards: Option<Vec<_>> = ids.into_iter().map(registry::in_use).collect();
@@ -209,9 +222,9 @@ pub fn subscriber_open(env: Env, ids: Vec<u32>, socket: i64) -> Result<Subscribe
     })
 }
 
-/// See [`Broker::name_count`].
+/// Returns the number of names with a subscriber on any peer. See [`Broker::name_count`].
 #[napi(catch_unwind)]
-pub fn subscribed_names(id: u32, topic: u32) -> u32 {
+pub fn subscribed_names(id: u32, #[napi(ts_arg_type = "Topic")] topic: u32) -> u32 {
     registry::in_use(id).map_or(0, |shard| {
         shard.keyspace.listeners().broker.name_count(topic_of(topic)) as u32
     })

@@ -7,8 +7,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// The range of a JavaScript `Date` in milliseconds, on both sides of 1970.
 const DATE_MS_MAX: f64 = 8.64e15;
 
-/// Replaces the wall clock of a keyspace. `ms` is the Unix time of a frozen clock, or else the lead over the
-/// wall clock. A timer calls this function, so it does not throw: the next command reports a faulted keyspace.
+/// Replaces the wall clock of a keyspace. `ms` is the Unix time of a frozen clock, or else the lead over the wall clock.
+/// A timer calls this function, so it does not throw: the next command reports a faulted keyspace. Removes the expired
+/// keys.
 #[napi(catch_unwind)]
 pub fn set_test_time(id: u32, ms: f64, is_frozen: bool) {
     let Some(registered) = registry::in_use(id) else {
@@ -28,7 +29,7 @@ pub fn set_test_time(id: u32, ms: f64, is_frozen: bool) {
     }
 }
 
-/// Returns the time of the test's clock in Unix milliseconds, if the keyspace exists and has such a clock.
+/// The time that `set_test_time` has selected, in whole Unix milliseconds. `null` if it was never called.
 #[napi(catch_unwind)]
 pub fn test_time_ms(id: u32) -> Option<f64> {
     registry::in_use(id)?.keyspace.test_ms().map(|ms| ms as f64)

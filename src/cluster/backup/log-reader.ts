@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { delay } from '../../base/wait.ts';
-import type { NativeExcerpt } from '../../native/addon-log.ts';
+import type { NativeExcerpt } from '../../native/addon.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { Clock } from '../clock.ts';
 import type { ReplicatedLog } from '../shard/replicated-log.ts';

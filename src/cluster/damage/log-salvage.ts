@@ -12,8 +12,7 @@ import { fileError, isPresent, makeDirectory, syncDirectory, writeAll } from '..
 import { contentOf, type LogLocation } from '../../disk/log-content.ts';
 import { SnapshotFiles } from '../../disk/snapshot-files.ts';
 import type { StoredEntries } from '../../disk/stored-entries.ts';
-import { native } from '../../native/addon.ts';
-import type { LogPosition } from '../../native/addon-disk.ts';
+import { type LogPosition, native } from '../../native/addon.ts';
 import { openPrivateSync } from '../../platform/private-files.ts';
 import type { EntryId, HardState } from '../../raft/types.ts';
 

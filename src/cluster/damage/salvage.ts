@@ -17,7 +17,7 @@ import { endOf, includes, type LogHistory, withLogTerms } from '../../disk/log-h
 import { linkOtherSnapshots } from '../../disk/migration.ts';
 import { isCopy } from '../../disk/needed-files.ts';
 import { SnapshotFiles, snapshotPath } from '../../disk/snapshot-files.ts';
-import type { LogPosition } from '../../native/addon-disk.ts';
+import type { LogPosition } from '../../native/addon.ts';
 import { isSameFile } from '../../platform/files.ts';
 import { readBootId } from '../../platform/system.ts';
 import { checkRdb } from '../../rdb/check.ts';

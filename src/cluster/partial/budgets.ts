@@ -2,7 +2,7 @@
  * Each shard's share of `maxMemory`. The share depends only on the placement table, so it is the same whichever process
  * leads the shard, and the member with the most shards stays within the limit.
  */
-import type { ShardMemory } from '../../native/addon-partial.ts';
+import type { ShardMemory } from '../../native/addon.ts';
 import type { Configuration, Member, Placed, PlacementTable } from '../../raft/configuration.ts';
 import type { LeaderReports } from '../leader-reports.ts';
 import { type PlannedMove, targetOf, withMove } from './placement-table.ts';

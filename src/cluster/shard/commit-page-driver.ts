@@ -1,4 +1,4 @@
-import type { NativeCommitPages } from '../../native/addon-read-lease.ts';
+import type { NativeCommitPages } from '../../native/addon.ts';
 import type { EntryId, Milliseconds, Term } from '../../raft/types.ts';
 import type { ShardDriverDeps } from './shard-driver.ts';
 

@@ -1,7 +1,7 @@
 /** The log of a shard: in a directory, or only in memory. */
 import type { LogWriter } from '../../disk/disk-thread.ts';
 import type { LogContent, LogRecord } from '../../disk/log-content.ts';
-import type { NativeLogQueue } from '../../native/addon-disk.ts';
+import type { NativeLogQueue } from '../../native/addon.ts';
 import type { EntryId, LogIndex } from '../../raft/types.ts';
 
 /** Returns the size of the entries after `index`, whether they are in memory or not. */

@@ -3,7 +3,7 @@
 import { protocolError } from '../../base/errors.ts';
 import { codeOf, messageOf } from '../../base/kinds.ts';
 import { checkEntryVersions, type VersionRange } from '../../disk/entry-version.ts';
-import type { NativeShardLog } from '../../native/addon-log.ts';
+import type { NativeShardLog } from '../../native/addon.ts';
 import { decodeJson } from '../../net/codec/json-body.ts';
 import { CONFIGURATION } from '../../net/configuration-shapes.ts';
 import { entryOf, type Log } from '../../raft/log.ts';

@@ -5,8 +5,7 @@
 
 import { rethrowBug } from '../../base/bugs.ts';
 import { messageOf } from '../../base/kinds.ts';
-import { native } from '../../native/addon.ts';
-import type { NativeCommitPages, PageRequest } from '../../native/addon-read-lease.ts';
+import { type NativeCommitPages, type NativePageRequest, native } from '../../native/addon.ts';
 import type { Debug, Milliseconds } from '../../raft/types.ts';
 import type { Clock } from '../clock.ts';
 import type { WorkerSetup } from '../protocol.ts';
@@ -40,7 +39,7 @@ export interface CommitPagesDeps {
 /** Offers the pages on the active process, and requests them on a standby. */
 export class CommitPages {
   readonly #deps: CommitPagesDeps;
-  #request: PageRequest | undefined;
+  #request: NativePageRequest | undefined;
   /** When the request times out, or the next one may be sent. */
   #retryAtMs: Milliseconds = 0;
   #failure: string | undefined;
@@ -110,7 +109,7 @@ export class CommitPages {
     return !driver.page.exists && this.#obstacleOf(driver) === undefined;
   }
 
-  #receive(request: PageRequest): void {
+  #receive(request: NativePageRequest): void {
     const { clock, alarm, network, lanes, drivers } = this.#deps;
     const pages = request.receive();
     if (pages === null) {

@@ -12,9 +12,7 @@ import { messageOf } from '../../base/kinds.ts';
 import { limits } from '../../base/limits.ts';
 import { readIdentity, type StoredIdentity } from '../../disk/identity.ts';
 import { firstProposal } from '../../disk/kept-name.ts';
-import { native } from '../../native/addon.ts';
-import type { NativeLaneSocket } from '../../native/addon-log.ts';
-import type { PageRequest } from '../../native/addon-read-lease.ts';
+import { type NativeLaneSocket, type NativePageRequest, native } from '../../native/addon.ts';
 import type { LinkTarget } from '../../net/link-targets.ts';
 import { descriptorOf } from '../../net/socket-io.ts';
 import { FolderSocket, socketsAreFiles } from '../../platform/local-sockets.ts';
@@ -57,7 +55,7 @@ export interface DirectorySocket {
   /** Called at startup and then periodically. */
   maintain(handlers: SocketHandlers): void;
   /** On the dialing side: asks for the commit pages (rule F9). Throws `IO`. */
-  requestPages?(): PageRequest;
+  requestPages?(): NativePageRequest;
   close(): void;
 }
 
@@ -203,7 +201,7 @@ class SocketRoute implements DirectorySocket {
     return [{ name, id, address: this.#socket.path }, ...others];
   }
 
-  requestPages(): PageRequest {
+  requestPages(): NativePageRequest {
     if (!isLinux) throw new HoldfastError('IO', 'only Linux can share it');
     return native.commitPagesRequest(this.#socket.pagesPath);
   }

@@ -6,7 +6,7 @@
 import { rethrowBug } from '../../base/bugs.ts';
 import { messageOf } from '../../base/kinds.ts';
 import type { DiskThread } from '../../disk/disk-thread.ts';
-import type { NativeLaneSocket, NativeLogs } from '../../native/addon-log.ts';
+import type { NativeLaneSocket, NativeLogs } from '../../native/addon.ts';
 import type { Debug, MemberId, Milliseconds } from '../../raft/types.ts';
 import type { Clock } from '../clock.ts';
 import type { ShardDriver } from '../shard/shard-driver.ts';

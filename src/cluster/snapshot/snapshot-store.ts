@@ -6,7 +6,7 @@ import { codeOf, messageOf } from '../../base/kinds.ts';
 import { retryDuringShortage } from '../../base/shortage.ts';
 import { damaged, freeBytesOf } from '../../disk/durable-file.ts';
 import { SnapshotFiles, stampAsIntact } from '../../disk/snapshot-files.ts';
-import type { NativeSnapshot } from '../../native/addon.ts';
+import type { NativeRdbSnapshot } from '../../native/addon.ts';
 import { inspect } from '../../native/inspection.ts';
 import { CONFIGURATION } from '../../net/configuration-shapes.ts';
 import type { Configuration } from '../../raft/configuration.ts';
@@ -147,7 +147,7 @@ export class SnapshotStore {
     return { entryId, sizeBytes: Math.max(1, snapshot.memoryBytes), stream: this.io.saveStream(snapshot) };
   }
 
-  #take(keyspace: number, entryId: EntryId, state: SnapshotState): NativeSnapshot | undefined {
+  #take(keyspace: number, entryId: EntryId, state: SnapshotState): NativeRdbSnapshot | undefined {
     const options = { aux: this.#aux(entryId, state), exact: true };
     const snapshot = this.unlessLocked(() => takeSnapshot([keyspace], options));
     if (snapshot !== undefined || this.io.isSaving(keyspace)) this.#refusals = 0;

@@ -1,6 +1,6 @@
 /** The shard worker's side of the loan (rules G11 and G12). `native/src/log/loan.rs` is the other side. */
 
-import type { NativeLogs } from '../../native/addon-log.ts';
+import type { NativeLogs } from '../../native/addon.ts';
 import type { Milliseconds } from '../../raft/types.ts';
 import type { Clock } from '../clock.ts';
 import type { Alarm } from '../shard/alarm.ts';

@@ -1,6 +1,6 @@
 /** The lines of `NODE_DEBUG=holdfast` about the native logs: loans, rejected appends and closed lanes. */
 
-import type { NativeLogs } from '../../native/addon-log.ts';
+import type { NativeLogs } from '../../native/addon.ts';
 import type { Debug, MemberId } from '../../raft/types.ts';
 
 /** Why the worker takes its logs back. */

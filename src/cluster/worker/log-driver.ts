@@ -5,7 +5,7 @@
  */
 
 import type { ShardId } from '../../engine/router.ts';
-import type { NativeLogs } from '../../native/addon-log.ts';
+import type { NativeLogs } from '../../native/addon.ts';
 import type { MemberId, Milliseconds } from '../../raft/types.ts';
 import type { Clock } from '../clock.ts';
 import type { ShardDriver } from '../shard/shard-driver.ts';

@@ -1,7 +1,7 @@
 import type { BootstrapRecord } from '../../disk/identity.ts';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.ts';
 import type { ShardId } from '../../engine/router.ts';
-import type { PageRequest } from '../../native/addon-read-lease.ts';
+import type { NativePageRequest } from '../../native/addon.ts';
 import type { PeerConnection } from '../../net/peer-link.ts';
 import { type Configuration, type Member, versionOf } from '../../raft/configuration.ts';
 import type { Debug, Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.ts';
@@ -248,7 +248,7 @@ export class PeerNetwork implements Network {
     return this.sockets.active;
   }
 
-  requestPages(): PageRequest | undefined {
+  requestPages(): NativePageRequest | undefined {
     return this.sockets.requestPages();
   }
 

@@ -11,7 +11,7 @@ import type { SettledTerms } from '../../disk/identity.ts';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.ts';
 import type { ShardId } from '../../engine/router.ts';
 import { settingsStateOf } from '../../engine/settings.ts';
-import type { NativeLaneSocket } from '../../native/addon-log.ts';
+import type { NativeLaneSocket } from '../../native/addon.ts';
 import { FrameKind } from '../../net/codec/frame.ts';
 import { decodeSnapshotOffer } from '../../net/codec/snapshot-codec.ts';
 import type { SettingsState } from '../../options/settings.ts';

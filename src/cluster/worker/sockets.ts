@@ -3,7 +3,7 @@ import { HoldfastError, protocolError } from '../../base/errors.ts';
 import { objectOf, optional } from '../../base/json-shape.ts';
 import { limits } from '../../base/limits.ts';
 import type { MemberRequest } from '../../engine/member-requests.ts';
-import type { PageRequest } from '../../native/addon-read-lease.ts';
+import type { NativePageRequest } from '../../native/addon.ts';
 import { splitAddress } from '../../net/address.ts';
 import { type Frame, FrameKind } from '../../net/codec/frame.ts';
 import { checkJson } from '../../net/codec/json-body.ts';
@@ -82,7 +82,7 @@ export class Sockets {
   }
 
   /** See {@link DirectorySocket.requestPages}. */
-  requestPages(): PageRequest | undefined {
+  requestPages(): NativePageRequest | undefined {
     return this.#directory?.requestPages?.();
   }
 

@@ -1,6 +1,6 @@
 import { protocolError } from '../../base/errors.ts';
 import { delay } from '../../base/wait.ts';
-import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.ts';
+import { type NativeSubscriber, Topic } from '../../native/addon.ts';
 import { wakeUpSocket } from '../../native/wake-up-socket.ts';
 import { beginFrame, endFrame, FrameKind, noShard } from '../../net/codec/frame.ts';
 import type { LogIndex, MemberId } from '../../raft/types.ts';

@@ -4,8 +4,7 @@ import { rethrowBug } from '../../base/bugs.ts';
 import { HoldfastError } from '../../base/errors.ts';
 import { nextTurn } from '../../base/timers.ts';
 import { Waiters } from '../../base/wait.ts';
-import { native } from '../../native/addon.ts';
-import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.ts';
+import { type NativeSubscriber, native, Topic } from '../../native/addon.ts';
 import { wakeUpSocket } from '../../native/wake-up-socket.ts';
 import { decodeMessages, decodeReply, errorOfLine } from '../../resp/codec/reply.ts';
 import {

@@ -1,5 +1,5 @@
 /** Reads a sorted set or a stream in the memory of this process from its end. `browseValue` itself only reads forward. */
-import type { ValuePart, ValueRow, ValueWindow } from '../../native/addon-browse.ts';
+import type { ValuePart, ValueRow, ValueWindow } from '../../native/addon.ts';
 import { PAGE_ROWS } from '../protocol.ts';
 import type { Rows } from './source.ts';
 

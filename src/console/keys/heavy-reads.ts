@@ -8,9 +8,7 @@
  * So the work is estimated first, from the sizes of the keys. A command that is not known to read only a part counts as
  * reading its whole value. The estimate assumes that the elements of a value have similar sizes.
  */
-import { native } from '../../native/addon.ts';
-import type { ValuePart } from '../../native/addon-browse.ts';
-import { Topic } from '../../native/addon-subscriber.ts';
+import { native, Topic, type ValuePart } from '../../native/addon.ts';
 import { nameOf } from '../../resp-server/command.ts';
 import type { Description } from '../../resp-server/reference/catalog.ts';
 import { descriptionOf, keysOf } from '../../resp-server/reference/requests.ts';

@@ -4,8 +4,13 @@ import { HoldfastError } from '../../base/errors.ts';
 import { stopwatchMs } from '../../base/histogram.ts';
 import { nextTurn } from '../../base/timers.ts';
 import { shardOfSlot } from '../../engine/router.ts';
-import { native } from '../../native/addon.ts';
-import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.ts';
+import {
+  type KeyBatch,
+  type KeyQuery,
+  native,
+  type ValuePart,
+  type ValueWindow,
+} from '../../native/addon.ts';
 import { inspectWhenUnlocked } from '../../native/inspection.ts';
 import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.ts';
 import { entriesBackward, membersBackward, type PartReader } from './backward.ts';

@@ -1,7 +1,6 @@
 /** Reads keys with commands, for a light client and a store on Redis. The server applies its ACL. */
 import { HoldfastError } from '../../base/errors.ts';
-import type { ReplyValue } from '../../native/addon.ts';
-import type { ValueRow } from '../../native/addon-browse.ts';
+import type { ReplyValue, ValueRow } from '../../native/addon.ts';
 import { readsAllKeys } from '../access.ts';
 import { bufferOf, type Connection, isDenial, itemsOf, numberOf } from '../connection.ts';
 import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.ts';

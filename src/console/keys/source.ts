@@ -1,6 +1,6 @@
 /** What the keys screen needs from the memory of this process, or from the server that has the data. */
 import { HoldfastError } from '../../base/errors.ts';
-import type { ValueRow } from '../../native/addon-browse.ts';
+import type { ValueRow } from '../../native/addon.ts';
 import type { Database, KeyType } from '../protocol.ts';
 
 /** Longer names are cut, so that a page of a folder has a limited size. */

@@ -1,6 +1,6 @@
 /** The requests `key`, `value` and `element`. */
 import { HoldfastError } from '../../base/errors.ts';
-import type { ValueRow } from '../../native/addon-browse.ts';
+import type { ValueRow } from '../../native/addon.ts';
 import { excerptOf, toBytes, wholeCharacters } from '../bytes.ts';
 import type { Input } from '../input.ts';
 import {

@@ -1,6 +1,5 @@
 /** The memory of shards with partial replication, where each shard has its own part of `maxMemory`. */
-import { native } from '../../native/addon.ts';
-import type { ShardMemory } from '../../native/addon-partial.ts';
+import { native, type ShardMemory } from '../../native/addon.ts';
 
 /** Returns the shard of this process that is closest to its limit, or `undefined` without partial replication or a limit. */
 export function largestShardOf(

@@ -2,7 +2,7 @@
 
 import { REDACTED } from '../../base/errors.ts';
 import { within } from '../../base/wait.ts';
-import type { Denial } from '../../native/addon-activity.ts';
+import type { Denial } from '../../native/addon.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import type { Client, ServerContext } from '../client.ts';
 import { excerpt, nameOf, SYNTAX_ERROR } from '../command.ts';

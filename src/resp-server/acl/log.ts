@@ -3,8 +3,7 @@
  * them, so they must be cheap. Each thread therefore changes its own entries in place, and `ACL LOG` collects them.
  */
 
-import { native } from '../../native/addon.ts';
-import type { Denial } from '../../native/addon-activity.ts';
+import { type Denial, native } from '../../native/addon.ts';
 import { array, bulk, double, error, integer, OK, record } from '../../resp/codec/encode.ts';
 import type { Client, ServerContext } from '../client.ts';
 import { describeClient } from '../client-list.ts';

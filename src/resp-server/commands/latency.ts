@@ -1,6 +1,5 @@
 /** `SLOWLOG` and `LATENCY`. The supervisor of each connection records the times. */
-import { native, type ReplyEncoding } from '../../native/addon.ts';
-import type { CommandStatistics } from '../../native/addon-activity.ts';
+import { type CommandStatistics, native, type ReplyEncoding } from '../../native/addon.ts';
 import { array, bulk, error, integer, map, OK, record, verbatim } from '../../resp/codec/encode.ts';
 import type { Client, ServerContext } from '../client.ts';
 import { type CommandTable, excerpt, integerOf, nameOf, wrongSubcommand } from '../command.ts';

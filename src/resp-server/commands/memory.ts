@@ -1,8 +1,7 @@
 /** `MEMORY` and the section `Memory` of `INFO`. The store runs `MEMORY USAGE`. The others describe this process. */
 import { totalmem } from 'node:os';
 import { residentBytes } from '../../base/shortage.ts';
-import { native } from '../../native/addon.ts';
-import type { KeyspaceCounters } from '../../native/addon-activity.ts';
+import { type KeyspaceCounters, native } from '../../native/addon.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import type { StoreStatus } from '../../status/status.ts';
 import type { Client, ServerContext } from '../client.ts';

@@ -3,7 +3,7 @@
 import { limits } from '../../base/limits.ts';
 import { clearTimeout, setTimeout } from '../../base/timers.ts';
 import { TOO_MANY_SUBSCRIPTIONS } from '../../commands/feeds/sources.ts';
-import { Topic } from '../../native/addon-subscriber.ts';
+import { Topic } from '../../native/addon.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import { lateRefusal } from '../acl/gate.ts';
 import type { Client, ServerContext } from '../client.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { attempt } from '../../base/bugs.ts';
 import { HoldfastError } from '../../base/errors.ts';
 import { checkCopyIsComplete } from '../../engine/upstream-status.ts';
-import { type NativeSnapshot, native } from '../../native/addon.ts';
+import { type NativeRdbSnapshot, native } from '../../native/addon.ts';
 import { inspect } from '../../native/inspection.ts';
 import { openPrivateSync } from '../../platform/private-files.ts';
 import { temporaryRdbPath } from '../../platform/temporary-files.ts';
@@ -16,7 +16,10 @@ import type { SnapshotFile, SnapshotOptions } from '../distribution.ts';
 export const PIECE_BYTES = 512 * 1024;
 
 /** A saved file omits nothing, so unless the client has chosen a version, expiring hash fields need that of Redis 7.4. */
-function takeForSave(keyspaces: readonly number[], version: number | undefined): NativeSnapshot | undefined {
+function takeForSave(
+  keyspaces: readonly number[],
+  version: number | undefined,
+): NativeRdbSnapshot | undefined {
   if (version !== undefined) return takeSnapshot(keyspaces, { version });
   try {
     return takeSnapshot(keyspaces, {});

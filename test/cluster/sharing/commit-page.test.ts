@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import type { ReadCounts } from '../../../src/native/addon-read-lease.ts';
+import type { ReadCounts } from '../../../src/native/addon.ts';
 import { has, UNSHARE, underFilter } from '../../support/capabilities.ts';
 import { freePeers } from '../../support/cluster.ts';
 import type { PeerProcess } from '../../support/processes.ts';

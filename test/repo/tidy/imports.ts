@@ -245,7 +245,7 @@ export function unguardedExports(file: SourceFile): string[] {
   const unfinished = [...classes].map(
     ({ groups }) => `${file.path}: ${groups?.name} needs the option custom_finalize, and \`finalize!\``,
   );
-  const exported = file.text.matchAll(/#\[napi(?<options>\(.*\))?\]\s+pub fn (?<name>\w+)/g);
+  const exported = file.text.matchAll(/#\[napi(?<options>\([^#]*?\))?\]\s+pub fn (?<name>\w+)/g);
   const unguarded = [...exported].flatMap(({ groups }) =>
     /\b(catch_unwind|module_exports)\b/.test(groups?.options ?? '')
       ? []

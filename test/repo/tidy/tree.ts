@@ -32,7 +32,8 @@ const GENERATED = /\/(target|corpus|artifacts|node_modules|fixtures|testdata)(\/
 export function readTree(): SourceFile[] {
   const paths = readdirSync(ROOT).filter((name) => TEXT.test(name));
   for (const folder of FOLDERS) paths.push(...pathsBelow(folder));
-  return paths.map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }));
+  const files = paths.map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }));
+  return files.filter(({ text }) => !text.startsWith('// Generated from '));
 }
 
 function pathsBelow(folder: string): string[] {

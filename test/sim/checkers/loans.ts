@@ -1,5 +1,5 @@
 import type { ShardDriver } from '../../../src/cluster/shard/shard-driver.ts';
-import type { NativeLogs } from '../../../src/native/addon-log.ts';
+import type { NativeLogs } from '../../../src/native/addon.ts';
 import type { Process } from '../process.ts';
 import type { Random } from '../random.ts';
 import { check } from './violation.ts';

@@ -19,7 +19,7 @@ enum Source {
     Salvaged(Content),
 }
 
-/// See [`Outline`].
+/// The entries after the base of a log. `StoredEntries` in `src/disk/stored-entries.ts` describes the methods.
 #[napi(custom_finalize)]
 pub struct LogEntries {
     pub(in crate::binding) outline: Outline,
@@ -59,6 +59,7 @@ impl LogEntries {
         })
     }
 
+    /// Reads the entry at `index` together with its neighbours, in ascending order. Blocks.
     #[napi(catch_unwind)]
     pub fn page<'env>(&self, env: &'env Env, index: f64) -> Result<Vec<LogEntry<'env>>, Refused> {
         let copy = |entry: &StoredEntry| LogEntry::new(env, entry.entry_id, entry.kind, &entry.data);
@@ -81,7 +82,8 @@ impl LogEntries {
     }
 }
 
-#[napi(object, object_from_js = false)]
+/// The content of a log.
+#[napi(object, js_name = "NativeLogContent", object_from_js = false)]
 pub struct LogContent {
     pub hard_state: LogHardState,
     pub base: LogEntryId,

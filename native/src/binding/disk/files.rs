@@ -14,7 +14,7 @@ use std::path::Path;
 
 finalize!(LogFile);
 
-/// See [`disk::LogFile`].
+/// A locked log. All methods block. [`disk::LogFile`] describes them.
 #[napi(custom_finalize)]
 pub struct LogFile {
     /// `None` once it is closed.
@@ -22,6 +22,7 @@ pub struct LogFile {
     content: Option<Recovered>,
 }
 
+/// Creates an empty log in an existing directory.
 #[napi(catch_unwind)]
 pub fn log_file_create(
     env: &Env,
@@ -37,6 +38,7 @@ pub fn log_file_create(
     })
 }
 
+/// Locks and reads a log, and changes no file.
 #[napi(catch_unwind)]
 pub fn log_file_open(env: &Env, location: LogLocation, options: LogWriteOptions) -> Result<LogFile, Refused> {
     let (file, content) =
@@ -133,12 +135,14 @@ impl LogFile {
         result.unwrap_or(Ok(()))
     }
 
+    /// Closes the files without a write or a sync.
     #[napi(catch_unwind)]
     pub fn abandon(&mut self) {
         self.file = None;
     }
 }
 
+/// Reads a log without its lock. Without `boot_id`, any of the writes after the watermark may be missing.
 #[napi(catch_unwind)]
 pub fn log_read(env: &Env, location: LogLocation, boot_id: Option<String>) -> Result<LogContent, Refused> {
     let (location, boot) = (location.parse()?, boot_id.as_deref().map(parse_id).transpose()?);
@@ -150,9 +154,13 @@ pub fn log_read(env: &Env, location: LogLocation, boot_id: Option<String>) -> Re
     })
 }
 
-#[napi(object)]
+/// The content of the file `watermark` of a log.
+#[napi(object, js_name = "Watermark")]
 pub struct LogWatermark {
+    /// The log is durable at least up to here.
     pub position: LogPosition,
+    /// With `everysec`, the start of the operating system in which the log was written. After a reboot, acknowledged
+    /// writes after `position` can be missing. Undefined if all acknowledged writes are durable.
     pub unsynced_boot: Option<String>,
 }
 
@@ -166,6 +174,7 @@ pub fn log_watermark(env: &Env, dir: String) -> Result<LogWatermark, Refused> {
     })
 }
 
+/// Writes a new watermark if the present one is damaged, and the log is intact at least up to `acknowledged`.
 #[napi(catch_unwind)]
 pub fn log_replace_lost_watermark(
     env: &Env,
@@ -197,6 +206,7 @@ pub struct LogPaths {
     pub watermark: Option<String>,
 }
 
+/// Returns the existing files of a log.
 #[napi(catch_unwind)]
 pub fn log_paths(env: &Env, dir: String) -> Result<LogPaths, Refused> {
     let (segments, watermark) = or_throw(env, disk::log_files(Path::new(&dir)))?;
@@ -213,6 +223,7 @@ pub struct LogSalvage {
     pub missing_bytes: f64,
 }
 
+/// Returns the intact entries that continue `snapshot`. `closed_at` is the end of the log at the last clean shutdown.
 #[napi(catch_unwind)]
 pub fn log_read_salvage(
     env: &Env,
@@ -240,6 +251,7 @@ pub fn log_read_salvage(
     })
 }
 
+/// Replaces a log by the result of `log_read_salvage` in one durable step, and frees those entries.
 #[napi(catch_unwind)]
 pub fn log_write_salvage(env: &Env, location: LogLocation, salvaged: &mut LogEntries) -> Result<(), Refused> {
     guarded(|| {

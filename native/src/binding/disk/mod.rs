@@ -1,8 +1,4 @@
-//! The log files and the disk thread. `src/native/addon-disk.ts` documents the functions and their values.
-#![allow(
-    missing_docs,
-    reason = "`src/native/addon-disk.ts` describes the methods and fields"
-)]
+//! The log files and the disk thread. A function that fails because of a file throws a [`values::DiskFailure`].
 
 mod entries;
 mod files;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 finalize!(LogQueue);
 
-/// See [`DiskQueue`].
+/// The requests for one log on the disk thread. [`DiskRequest`] describes them. No method blocks.
 #[napi(custom_finalize)]
 pub struct LogQueue {
     pub(in crate::binding) queue: Arc<DiskQueue>,
@@ -23,6 +23,7 @@ pub struct TakenRecord<'env> {
     pub entry: Option<LogEntry<'env>>,
 }
 
+/// Returns a queue without a disk, for tests.
 #[napi(catch_unwind)]
 pub fn log_queue_open() -> LogQueue {
     LogQueue {
@@ -64,6 +65,7 @@ impl LogQueue {
         self.request(DiskRequest::Compact(index as u64));
     }
 
+    /// Requests the event `finished`.
     #[napi(catch_unwind)]
     pub fn report(&self) {
         self.request(DiskRequest::Report);
@@ -74,16 +76,19 @@ impl LogQueue {
         self.request(DiskRequest::Close);
     }
 
+    /// Returns the number of the newest request. Each record counts as one.
     #[napi(catch_unwind)]
     pub fn added(&self) -> f64 {
         self.queue.added() as f64
     }
 
+    /// Returns the number of the newest finished request.
     #[napi(catch_unwind)]
     pub fn finished(&self) -> f64 {
         self.queue.finished() as f64
     }
 
+    /// Returns the size of the records that are not finished.
     #[napi(catch_unwind)]
     pub fn queued_bytes(&self) -> f64 {
         self.queue.queued_bytes() as f64
@@ -94,6 +99,7 @@ impl LogQueue {
         self.queue.is_full()
     }
 
+    /// For a test that acts as the disk: removes the queued records.
     #[napi(catch_unwind)]
     pub fn take_records<'env>(&self, env: &'env Env) -> Result<Vec<TakenRecord<'env>>, Refused> {
         let (mut requests, mut taken) = (VecDeque::new(), Vec::new());
@@ -112,6 +118,7 @@ impl LogQueue {
         Ok(taken)
     }
 
+    /// For such a test: the requests up to this number are finished.
     #[napi(catch_unwind)]
     pub fn finish(&self, number: f64) {
         self.queue.finish(number as u64, 0);

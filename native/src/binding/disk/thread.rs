@@ -23,7 +23,7 @@ enum Runner {
     Closed,
 }
 
-/// See [`Writer`].
+/// The writer of the logs of one store. See [`Writer`].
 #[napi(custom_finalize)]
 pub struct Disk {
     shared: Arc<Shared>,
@@ -32,13 +32,16 @@ pub struct Disk {
     tasks: Vec<Weak<Task>>,
 }
 
-#[napi(object, object_from_js = false)]
+/// [`Event`] describes each kind.
+#[napi(object, js_name = "NativeDiskEvent", object_from_js = false)]
 #[derive(Default)]
 pub struct DiskEvent {
+    #[napi(ts_type = "'opened' | 'finished' | 'failed' | 'closed' | 'shortage' | 'crashed'")]
     pub event: String,
     pub log: Option<u32>,
     pub content: Option<LogContent>,
     pub failure: Option<DiskFailure>,
+    #[napi(ts_type = "Shortage")]
     pub shortage: Option<String>,
 }
 
@@ -74,6 +77,8 @@ impl From<Event> for DiskEvent {
     }
 }
 
+/// Starts a disk thread for the store that has `machine` as its first shard. Every `tick_ms`, it syncs all logs and
+/// checks their directories. Without `tick_ms` there is no thread, and the simulator calls each step. Throws `IO`.
 #[napi(catch_unwind)]
 pub fn disk_open(machine: Option<u32>, tick_ms: Option<f64>) -> Result<Disk, Refused> {
     let loan = loan_of(machine)?;
@@ -103,11 +108,13 @@ impl Disk {
 
 #[napi]
 impl Disk {
+    /// Returns a descriptor that becomes readable when there are events. Throws `IO`.
     #[napi(catch_unwind)]
     pub fn listen(&self) -> Result<i32, Refused> {
         listen(|wake| self.shared.events.set_wake(Some(wake())))
     }
 
+    /// Begins to lock and read a log. Its events have the number `log`.
     #[napi(catch_unwind)]
     pub fn open(
         &self,
@@ -129,37 +136,46 @@ impl Disk {
         guarded(|| Ok(events.into_iter().map(DiskEvent::from).collect()))
     }
 
+    /// Returns the milliseconds of each round of syncs since the last call.
     #[napi(catch_unwind)]
     pub fn take_sync_durations(&self) -> Vec<f64> {
         std::mem::take(&mut self.shared.sync_durations.lock())
     }
 
+    /// Makes writes fail during a shortage, instead of waiting.
     #[napi(catch_unwind)]
     pub fn stop_waiting(&self) {
         self.shared.stop_waiting();
     }
 
+    /// Closes the remaining logs without their queued requests, and blocks until the thread has exited. Without a
+    /// thread, it drops them like a crash.
     #[napi(catch_unwind)]
     pub fn close(&mut self) {
         self.runner = Runner::Closed;
         self.shared.events.set_wake(None);
     }
 
+    /// Without a thread: reads the entries that the logs have asked for. Returns false if no read has finished.
     #[napi(catch_unwind)]
     pub fn read(&mut self) -> Result<bool, Refused> {
         self.step(Writer::read)
     }
 
+    /// Without a thread: makes one write in each log with requests. Returns false if there was nothing to do.
     #[napi(catch_unwind)]
     pub fn write(&mut self, mut device: TestDevice<'_>, now_ms: f64) -> Result<bool, Refused> {
         self.step(|writer| writer.write(&mut device, now_ms))
     }
 
+    /// Without a thread: syncs and acknowledges these writes.
     #[napi(catch_unwind)]
     pub fn settle(&mut self, mut device: TestDevice<'_>) -> Result<(), Refused> {
         self.step(|writer| writer.settle(&mut device))
     }
 
+    /// Without a thread: returns the ids of the background syncs and removals that begin now. Not between `write` and
+    /// `settle`.
     #[napi(catch_unwind)]
     pub fn start_tasks(&mut self, mut device: TestDevice<'_>) -> Result<Vec<u32>, Refused> {
         let first = self.tasks.len() as u32;
@@ -168,6 +184,7 @@ impl Disk {
         Ok((first..self.tasks.len() as u32).collect())
     }
 
+    /// Without a thread: runs one of these tasks. The next `write` sees its result.
     #[napi(catch_unwind)]
     pub fn run_task(&self, task: u32, mut device: TestDevice<'_>) {
         if let Some(task) = self.tasks.get(task as usize).and_then(Weak::upgrade) {
@@ -175,6 +192,8 @@ impl Disk {
         }
     }
 
+    /// Without a thread: schedules the work that is due every `tick_ms`, and lets the next `write` retry after a
+    /// shortage.
     #[napi(catch_unwind)]
     pub fn tick(&mut self) -> Result<(), Refused> {
         self.step(|writer| {

@@ -11,10 +11,12 @@ use napi_derive::napi;
 use std::io;
 use std::path::Path;
 
-#[napi(object)]
+/// Where the log of a shard is, and what its files must match.
+#[napi(object, js_name = "NativeLogLocation")]
 pub struct LogLocation {
     pub dir: String,
     pub shard: u32,
+    /// 32 hexadecimal digits.
     pub cluster_id: String,
 }
 
@@ -35,12 +37,18 @@ pub fn parse_id(digits: &str) -> Result<Id, Refused> {
     })
 }
 
-#[napi(object)]
+/// How a log is written.
+#[napi(object, js_name = "NativeWriteOptions")]
 pub struct LogWriteOptions {
+    /// Whether commands are acknowledged before they are synced, as with `everysec`.
     pub is_unsynced: bool,
+    /// The size at which a segment is closed.
     pub segment_bytes: f64,
+    /// The current start of the operating system, as 32 hexadecimal digits.
     pub boot_id: String,
+    /// The size of the runs of blocks in which entries are read back.
     pub page_bytes: f64,
+    /// W3: in a promotion, the last entry that the standby has applied. The log need not be verified up to there.
     pub applied: Option<f64>,
 }
 
@@ -56,10 +64,14 @@ impl LogWriteOptions {
     }
 }
 
+/// A position in a log: the end of a block or of a segment header.
 #[napi(object)]
 pub struct LogPosition {
+    /// The sequence number of the segment.
     pub sequence: f64,
+    /// The offset in the segment.
     pub bytes: f64,
+    /// The CRC of the block or header that ends at the position.
     pub crc: u32,
 }
 
@@ -103,7 +115,7 @@ impl From<LogHardState> for HardState {
     }
 }
 
-#[napi(object, object_to_js = false)]
+#[napi(object, js_name = "NativeNewEntry", object_to_js = false)]
 pub struct NewEntry {
     pub index: f64,
     pub term: f64,
@@ -123,7 +135,8 @@ impl NewEntry {
     }
 }
 
-#[napi(object, object_to_js = false)]
+/// A term and a vote, or an entry.
+#[napi(object, js_name = "NativeRecord", object_to_js = false)]
 pub struct NewRecord {
     pub hard_state: Option<LogHardState>,
     pub entry: Option<NewEntry>,
@@ -138,11 +151,15 @@ pub fn parse_records(records: Vec<NewRecord>) -> Result<Vec<Record>, Refused> {
     Ok(parsed)
 }
 
-#[napi(object)]
+/// What a function throws if it fails because of a file. [`Error`] describes each kind.
+#[napi(object, js_name = "NativeDiskFailure")]
 pub struct DiskFailure {
+    #[napi(ts_type = "'corrupt' | 'newerFormat' | 'foreign' | 'io' | 'moved' | 'inUse' | 'invalid'")]
     pub failure: String,
     pub path: String,
+    /// The reason, or for `io` the verb of the operation.
     pub text: String,
+    /// The offset of the damage, the format, or the negative `errno`.
     pub number: f64,
 }
 
@@ -180,10 +197,14 @@ pub fn or_throw<T>(env: &Env, result: Result<T, Error>) -> Result<T, Refused> {
     })
 }
 
-/// The simulated disk of a test.
+/// Replaces the writes and syncs of a log in a test. Each function returns a negative `errno` if it fails. Not on
+/// Windows.
 #[napi(object, object_to_js = false)]
 pub struct TestDevice<'env> {
+    /// Returns the number of bytes written, which can be less than all.
+    #[napi(ts_type = "(this: void, fd: number, bytes: Buffer, offset: number, path: string) => number")]
     pub write: Function<'env, FnArgs<(i32, Buffer, f64, String)>, i32>,
+    #[napi(ts_type = "(this: void, fd: number, path: string) => number")]
     pub sync: Function<'env, FnArgs<(i32, String)>, i32>,
 }
 

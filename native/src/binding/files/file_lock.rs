@@ -4,8 +4,9 @@ use crate::platform::{self, LOCK_IS_HELD, errno_of};
 use napi_derive::napi;
 use std::fs::TryLockError;
 
-/// Locks an open file exclusively, without waiting. Returns 0, or the negative number of the system's error:
-/// `EAGAIN` if another open file description holds the lock. The lock ends when the descriptor is closed.
+/// Locks an open file exclusively, without waiting. Returns 0 or a negative `errno`, `EAGAIN` if the file is locked.
+/// Closing the descriptor releases the lock. Windows cannot lock a directory or a file that is open only for appending,
+/// and returns `EAGAIN` also if this descriptor holds the lock already.
 #[napi(catch_unwind)]
 pub fn lock_file(descriptor: i32) -> i32 {
     // SAFETY: the caller keeps the descriptor open during the call.

@@ -98,7 +98,7 @@ pub struct SystemError {
 }
 
 /// A saved file.
-#[napi(object)]
+#[napi(object, js_name = "NativeSaved")]
 #[derive(Clone)]
 pub struct RdbSaved {
     /// Size of the file. All bytes are on the disk.
@@ -108,7 +108,7 @@ pub struct RdbSaved {
 }
 
 /// The result of a load. See `LoadStats`.
-#[napi(object)]
+#[napi(object, js_name = "NativeLoaded")]
 #[derive(Clone)]
 pub struct RdbLoaded {
     /// Keys loaded.
@@ -149,8 +149,8 @@ impl Job {
 
     /// The completed amount and the total.
     #[napi(getter, catch_unwind)]
-    pub fn progress(&self) -> Vec<f64> {
-        self.control.progress().to_vec()
+    pub fn progress(&self) -> (f64, f64) {
+        self.control.progress().into()
     }
 
     /// Ends the job at its next step, unless it is complete.
@@ -159,8 +159,9 @@ impl Job {
         self.control.cancel();
     }
 
-    /// The result of a job that has ended, or null if it was cancelled.
-    #[napi(catch_unwind)]
+    /// The result of a job that has ended, or null if it was cancelled. Throws for all failures but those of system
+    /// calls.
+    #[napi(catch_unwind, ts_return_type = "T | SystemError | null")]
     pub fn result(&self) -> Result<Option<Output>, Refused> {
         let outcome = self.outcome.get().cloned();
         match outcome.unwrap_or(Err(Failure::Cancelled)) {
@@ -209,7 +210,7 @@ pub(in crate::binding) fn start(
 }
 
 /// Starts a job that computes the digest of a keyspace as 32 hex digits.
-#[napi(catch_unwind)]
+#[napi(catch_unwind, ts_return_type = "Job<string>")]
 pub fn digest_job(keyspace_id: u32) -> Result<Job, Refused> {
     let registered = intact_keyspace(keyspace_id)?;
     let digest = move || Ok(Either4::C(format!("{:032x}", registered.keyspace.digest())));

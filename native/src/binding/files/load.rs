@@ -19,8 +19,8 @@ use std::sync::atomic::Ordering;
 /// Number of bytes in a read. The buffer fits into the processor's cache.
 const READ_BYTES: usize = 128 * 1024;
 
-/// Starts a job that replaces the content of a keyspace by that of a file.
-#[napi(catch_unwind)]
+/// Starts a job that replaces the content of a keyspace by that of a file. The progress is in bytes.
+#[napi(catch_unwind, ts_return_type = "Job<RdbLoaded>")]
 pub fn load_job(keyspace_id: u32, path: String) -> Result<Job, Refused> {
     let target = intact_keyspace(keyspace_id)?;
     let control = Arc::new(Progress::default());
@@ -39,7 +39,7 @@ pub fn load_job(keyspace_id: u32, path: String) -> Result<Job, Refused> {
 ///
 /// The keyspace changes only after the end of the pipe, even if the file is complete before. So the caller
 /// chooses the moment, and can cancel the job until then.
-#[napi(catch_unwind)]
+#[napi(catch_unwind, ts_return_type = "Job<RdbLoaded>")]
 pub fn load_pipe_job(keyspace_id: u32, pipe: &RdbPipe, bytes: f64) -> Result<Job, Refused> {
     let target = intact_keyspace(keyspace_id)?;
     let control = Arc::new(Progress::default());

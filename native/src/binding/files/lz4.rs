@@ -18,7 +18,7 @@ fn zeros(bytes: usize) -> Vec<u8> {
     zeros
 }
 
-/// Returns a block without a header or a checksum.
+/// Returns an LZ4 block without a header or a checksum. Throws `OOM`.
 #[napi(catch_unwind)]
 pub fn lz4_compress<'env>(env: &'env Env, content: &[u8]) -> Result<BufferSlice<'env>, Refused> {
     guarded(|| {
@@ -28,7 +28,7 @@ pub fn lz4_compress<'env>(env: &'env Env, content: &[u8]) -> Result<BufferSlice<
     })
 }
 
-/// Returns `None` unless `bytes` is a valid block whose content has exactly `size` bytes.
+/// Returns null unless `bytes` is a valid LZ4 block whose content has exactly `size` bytes. Throws `OOM`.
 #[napi(catch_unwind)]
 pub fn lz4_decompress<'env>(
     env: &'env Env,

@@ -23,7 +23,7 @@ use std::sync::{Arc, OnceLock};
 
 /// Starts a job that adds the keys and libraries of a file to a keyspace without a log, with the effect of `RESTORE` and
 /// `FUNCTION LOAD` with `REPLACE`. Its progress counts keys, and the total is 0 until the file is verified.
-#[napi(catch_unwind)]
+#[napi(catch_unwind, ts_return_type = "Job<RdbLoaded>")]
 pub fn merge_job(keyspace_id: u32, path: String, skip_unsupported: bool) -> Result<Job, Refused> {
     let progress = Arc::new(Progress::default());
     let merge = Arc::new(Merge {

@@ -31,7 +31,7 @@ fn modified_ms(path: &str) -> Option<f64> {
 }
 
 /// Resolves to the modification time of each file in Unix milliseconds, or to null if it cannot be read.
-#[napi(catch_unwind)]
+#[napi(catch_unwind, ts_return_type = "Promise<(number | null)[]>")]
 pub fn modification_times(paths: Vec<String>) -> AsyncTask<ModificationTimes> {
     AsyncTask::new(ModificationTimes(paths))
 }

@@ -49,13 +49,13 @@ impl RdbNewFile {
     }
 
     /// Syncs the file and renames it to its final path.
-    #[napi(catch_unwind)]
+    #[napi(catch_unwind, ts_return_type = "Promise<undefined | number | string>")]
     pub fn take_place(&mut self) -> AsyncTask<TakingPlace> {
         AsyncTask::new(TakingPlace(self.file.take()))
     }
 
     /// Deletes the file, unless it has its final name.
-    #[napi(catch_unwind)]
+    #[napi(catch_unwind, ts_return_type = "Promise<void>")]
     pub fn remove(&mut self) -> AsyncTask<Removal> {
         AsyncTask::new(Removal(self.file.take()))
     }
@@ -120,21 +120,22 @@ impl Task for Removal {
     }
 }
 
-/// On Windows, lets only this user, the system and administrators open a file or folder. Returns 0, or the negative
-/// number of the system's error.
+/// On Windows, lets only this user, the system and administrators open a file or directory. The files in a directory
+/// inherit that. Other systems have modes, so it does nothing there. Returns 0 or a negative `errno`, `EPERM` if `path`
+/// belongs to another user.
 #[napi(catch_unwind)]
 pub fn make_private(path: String) -> i32 {
     platform::make_private(Path::new(&path)).map_or_else(|error| errno_of(&error), |()| 0)
 }
 
-/// Creates an empty file that other users cannot open. Returns 0, or the negative number of the system's error.
+/// Creates an empty file that is private from the start. Returns 0 or a negative `errno`, `EEXIST` if `path` exists.
 #[napi(catch_unwind)]
 pub fn create_private(path: String) -> i32 {
     platform::create_private(Path::new(&path)).map_or_else(|error| errno_of(&error), |_| 0)
 }
 
 /// Creates a file with a temporary name in the folder of `path`.
-#[napi(catch_unwind)]
+#[napi(catch_unwind, ts_return_type = "Promise<RdbNewFile | number | string>")]
 pub fn new_file(path: String) -> AsyncTask<Creation> {
     AsyncTask::new(Creation(path))
 }

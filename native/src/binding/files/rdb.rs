@@ -56,11 +56,11 @@ fn bytes_of(value: Either<String, Uint8Array>) -> Vec<u8> {
     }
 }
 
-/// Selects keys. See `Filter`.
-#[napi(object)]
+/// Selects keys of a file. All conditions must hold.
+#[napi(object, js_name = "NativeRdbFilter")]
 #[derive(Default)]
 pub struct RdbFilter {
-    /// A glob pattern for keys.
+    /// A glob pattern, as in `SCAN ... MATCH`.
     pub pattern: Option<Either<String, Uint8Array>>,
     /// The types, as `TYPE` returns them.
     pub types: Option<Vec<String>>,
@@ -78,25 +78,25 @@ impl From<RdbFilter> for Filter {
     }
 }
 
-/// A key that a keyspace cannot store.
-#[napi(object)]
+/// A key that holdfast cannot store.
+#[napi(object, js_name = "UnsupportedKey")]
 #[derive(Clone)]
 pub struct RdbUnsupportedKey {
-    /// Database number in the file.
+    /// The number of its database in the file.
     pub db: f64,
-    /// The beginning of the key. Invalid UTF-8 is replaced.
+    /// The first 256 bytes of the key as UTF-8. Invalid bytes are replaced.
     pub key: String,
-    /// What the value is.
+    /// What the value is, such as `an array`.
     pub reason: String,
 }
 
-/// The keys that a keyspace cannot store. See `UnsupportedKeys`.
-#[napi(object)]
+/// The keys of an RDB file that holdfast cannot store.
+#[napi(object, js_name = "UnsupportedKeys")]
 #[derive(Clone)]
 pub struct RdbUnsupported {
     /// Number of all such keys.
     pub count: f64,
-    /// The first ones.
+    /// The first 100 of them, in file order.
     pub keys: Vec<RdbUnsupportedKey>,
 }
 
@@ -115,29 +115,31 @@ impl From<&UnsupportedKeys> for RdbUnsupported {
 }
 
 /// Options for requests. See `RequestOptions`.
-#[napi(object)]
+#[napi(object, js_name = "NativeRdbRequestOptions")]
 #[derive(Default)]
 pub struct RdbRequestOptions {
     /// Selects keys.
     pub filter: Option<RdbFilter>,
     /// Prefix for all keys.
     pub prefix: Option<Either<String, Uint8Array>>,
-    /// The newest RDB version that the receiver supports.
+    /// The newest RDB version that the receiver can read. Newer values are converted.
     pub version: Option<u32>,
-    /// Whether the output contains records for keys that cannot be sent.
+    /// Return a record with slot 65535 for each key that cannot be sent. Its content is the key, a code and the reason.
+    /// Default: false, such a key is an error.
     pub names_refused: Option<bool>,
-    /// Whether the receiver is Redis or Valkey.
+    /// Whether the receiver is Redis or Valkey, which may support more values than holdfast.
     pub is_redis: Option<bool>,
     /// Whether keys that a keyspace cannot store are skipped.
+    #[napi(ts_type = "boolean | undefined")]
     pub skip_unsupported: Option<bool>,
-    /// Whether the output contains records for function libraries.
+    /// Whether function libraries become records with the slot `LIBRARY_SLOT`.
     pub with_libraries: Option<bool>,
-    /// Keys that have expired at this Unix time in milliseconds are skipped. Default: the wall clock.
+    /// Keys that have expired at this Unix time in milliseconds are skipped, so 0 skips none. Default: the wall clock.
     pub now_ms: Option<f64>,
 }
 
 /// The numbers of converted and skipped keys. See `RequestStats`.
-#[napi(object)]
+#[napi(object, js_name = "NativeRdbRequestStats")]
 pub struct RdbRequestStats {
     /// Requests.
     pub keys: f64,
@@ -157,7 +159,8 @@ pub struct RdbRequestStats {
     pub unsupported: RdbUnsupported,
 }
 
-/// Converts a file to `RESTORE` requests.
+/// Converts an RDB file to `RESTORE` requests. Each record consists of `slot:u16 length:u32` (little endian) and
+/// `length` bytes of RESP.
 #[napi(custom_finalize)]
 pub struct RdbRequests {
     reader: Reader,

@@ -1,5 +1,5 @@
-//! Tools for RDB files, which receive and return data in chunks. Only the thread that created an object uses
-//! it.
+//! Tools for RDB files, which receive and return data in chunks. Only the thread that created an object uses it. Methods
+//! throw the code `CORRUPT`, `NOT_SUPPORTED`, `IO` or `ERR`.
 
 use crate::binding::files::rdb::{ERR, RdbUnsupported, Refused, field, unreadable};
 use crate::binding::runtime::guard::finalize;
@@ -116,7 +116,7 @@ pub struct RdbJson {
 
 #[napi]
 impl RdbJson {
-    /// Starts at the beginning of a file.
+    /// Starts at the beginning of a file. Temporary files are created in `folder`.
     #[napi(constructor, catch_unwind)]
     pub fn new(canonical: bool, folder: Option<String>) -> Self {
         let format = if canonical {
@@ -214,21 +214,23 @@ impl RdbInspect {
 /// The properties of a valid file.
 #[napi(object)]
 pub struct RdbChecked {
-    /// `REDIS` or `VALKEY`.
+    /// The word with which the file begins.
+    #[napi(ts_type = "'REDIS' | 'VALKEY'")]
     pub format: String,
-    /// Version of the format.
+    /// RDB version.
     pub version: u32,
-    /// `right`, `disabled` or `none`.
+    /// `disabled`: the file contains 0; `none`: its version has no checksum.
+    #[napi(ts_type = "'right' | 'disabled' | 'none'")]
     pub checksum: String,
-    /// Keys.
+    /// Number of keys.
     pub keys: f64,
-    /// Keys in other databases than 0.
+    /// Number of keys in other databases than 0.
     pub other_databases: f64,
-    /// The highest number of a database with keys.
+    /// The highest number of a database with keys, or 0 without keys.
     pub last_database: f64,
-    /// Function libraries.
+    /// Number of function libraries.
     pub functions: f64,
-    /// Valid keys that a keyspace cannot store.
+    /// The keys that are intact, but that holdfast cannot store. They are included in `keys`.
     pub unsupported: RdbUnsupported,
 }
 
@@ -351,7 +353,7 @@ impl RdbDiff {
 }
 
 /// Options of a conversion.
-#[napi(object)]
+#[napi(object, js_name = "NativeRdbConvertOptions")]
 pub struct RdbConvertOptions {
     /// Version, 9 to 12.
     pub version: u32,
@@ -462,7 +464,7 @@ impl RdbConvert {
     }
 }
 
-/// Converts the events of a file to records that JavaScript decodes.
+/// Converts an RDB file to the facts that `rdb/facts.ts` parses.
 #[napi(custom_finalize)]
 pub struct RdbFacts {
     feed: Feed<Facts>,
@@ -523,7 +525,7 @@ pub struct RdbComposeOptions {
     pub folder: String,
 }
 
-/// Writes a file from facts.
+/// Writes an RDB file from the facts of `rdb/facts.ts`.
 #[napi(custom_finalize)]
 pub struct RdbCompose {
     compose: Compose,

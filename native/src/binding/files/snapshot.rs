@@ -44,15 +44,15 @@ fn find(id: u32) -> Option<Shared> {
 }
 
 /// Options of a snapshot.
-#[napi(object)]
+#[napi(object, js_name = "NativeSnapshotOptions")]
 pub struct RdbSnapshotOptions {
     /// Auxiliary fields of the file.
     pub aux: Option<Vec<(String, Either<String, Uint8Array>)>>,
-    /// Whether a load restores the exact encoding of each value.
+    /// Keep the encoding of every value, for snapshots that only holdfast reads. Needs version 12.
     pub exact: Option<bool>,
-    /// Version, 9 to 12.
+    /// RDB version, 9 to 12. Default: 10.
     pub version: Option<u32>,
-    /// Whether strings are compressed.
+    /// Whether strings are compressed. Default: true.
     pub compress: Option<bool>,
 }
 
@@ -114,10 +114,13 @@ impl RdbSnapshot {
 
 #[napi]
 impl RdbSnapshot {
-    /// Starts a job that saves the snapshot as a file, and `helpers` threads that encode values. Helpers run
-    /// at low priority, so that they do not delay the event loop. If the system cannot start all of them, the
-    /// others do the work. The job fails before it would leave less than `headroom_bytes` free on the disk.
-    #[napi(catch_unwind)]
+    /// Starts a job that saves the snapshot as a file, and `helpers` threads that encode values. Helpers run at low
+    /// priority, so that they do not delay the event loop. If the system cannot start all of them, the others do the
+    /// work.
+    ///
+    /// The file replaces the one at `path` when it is complete. With `in_place`, it overwrites that file. The progress
+    /// is a fraction of 1. The job fails with `ENOSPC` before it would leave less than `headroom_bytes` free.
+    #[napi(catch_unwind, ts_return_type = "Job<RdbSaved>")]
     pub fn save(
         &self,
         path: String,
@@ -135,7 +138,7 @@ impl RdbSnapshot {
     ///
     /// If keys change faster than the reader proceeds, the pre-image queue fills up, and writers would wait for
     /// that reader. So the pipe then exceeds its limit. Pre-images are encoded first, so it grows only by them.
-    #[napi(catch_unwind)]
+    #[napi(catch_unwind, ts_return_type = "Job<RdbSaved>")]
     pub fn stream(&self, pipe: &RdbPipe, helpers: u32) -> Result<Job, Refused> {
         let pipe = pipe.share();
         self.start(helpers, move |snapshot| {
@@ -151,19 +154,20 @@ impl RdbSnapshot {
         })
     }
 
-    /// See [`Snapshot::backlog_offset`].
+    /// The offset of the first command after the snapshot in the stream for Redis replicas.
     #[napi(getter, catch_unwind)]
     pub fn backlog_offset(&self) -> Result<f64, Refused> {
         Ok(self.snapshot()?.backlog_offset() as f64)
     }
 
-    /// See [`Snapshot::memory_bytes`].
+    /// The memory of all keys at the start. See [`Snapshot::memory_bytes`].
     #[napi(getter, catch_unwind)]
     pub fn memory_bytes(&self) -> Result<f64, Refused> {
         Ok(self.snapshot()?.memory_bytes() as f64)
     }
 
-    /// Releases the snapshot. If it is not complete, it is given up.
+    /// Releases the snapshot. If it is not complete, it is given up. The thread that took it must call this, also after
+    /// an error.
     #[napi(catch_unwind)]
     pub fn drop(&mut self) {
         release(self.id);
@@ -190,8 +194,8 @@ fn sweep(snapshot: impl Send + 'static) {
     drop(sweeper.spawn(move || drop(snapshot)));
 }
 
-/// Takes a snapshot of these keyspaces at a single point in time. Returns null while another snapshot of any
-/// of them exists.
+/// Takes a snapshot of these keyspaces at a single point in time. Returns null while another snapshot of any of them
+/// exists. Throws `ERR` for a key that the RDB version cannot store.
 #[napi(catch_unwind)]
 pub fn snapshot_cut(
     keyspaces: Vec<u32>,

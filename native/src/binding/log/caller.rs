@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 finalize!(LogCaller);
 
-/// One calling thread of a store.
+/// The end of a store's mailbox in a thread that sends requests.
 #[napi(custom_finalize)]
 pub struct LogCaller {
     mailbox: Arc<Mailbox>,
@@ -58,14 +58,15 @@ impl LogCaller {
 
 #[napi]
 impl LogCaller {
-    /// Returns a descriptor that becomes readable when there are replies.
+    /// Returns a descriptor that becomes readable when there are replies. Throws `IO`.
     #[napi(catch_unwind)]
     pub fn listen(&self) -> Result<i32, Refused> {
         listen(|wake| self.mailbox.replies[self.caller].set_wake(Some(wake())))
     }
 
     /// Copies the request chunk in the first `length` of `bytes` into the mailbox. Without memory for it, the earlier
-    /// parts of the same request are dropped, too.
+    /// parts of the same request are dropped, too. With `continues`, the chunk is a part of a long request, and waits
+    /// for the last part.
     #[napi(catch_unwind)]
     #[allow(clippy::too_many_arguments, reason = "an object would slow down every write")]
     pub fn submit(
@@ -98,14 +99,14 @@ impl LogCaller {
         Ok(())
     }
 
-    /// See [`Mailbox::given_up`].
+    /// W4: keeps the requests up to `last_id` from being sent from now on, except for patient ones.
     #[napi(catch_unwind)]
     pub fn give_up(&self, shard: u32, last_id: f64) {
         let mut given_up = self.mailbox.given_up.lock();
         given_up.insert((shard as u16, self.caller), last_id as u64);
     }
 
-    /// See [`ReadWait`].
+    /// F8: requests the outcome `reply` when reads from before the time `at` may run, or else `gone`. See [`ReadWait`].
     #[napi(catch_unwind)]
     pub fn wait_as_leaseholder(&self, shard: u32, id: f64, at: f64) {
         self.mailbox.requests.add([Call::Read(ReadWait {
@@ -130,7 +131,7 @@ impl LogCaller {
     }
 
     /// Copies the next blocks of replies to `into`, and returns their size. Returns a larger block itself.
-    #[napi(catch_unwind)]
+    #[napi(catch_unwind, ts_return_type = "number | Buffer | null")]
     pub fn take<'env>(
         &mut self,
         env: &'env Env,

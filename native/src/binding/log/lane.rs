@@ -1,5 +1,4 @@
-//! The sockets of lanes (rule G13). `src/native/addon-log.ts` documents the methods.
-#![allow(missing_docs, reason = "see above")]
+//! The sockets of lanes (rule G13).
 
 use super::super::runtime::guard::{Refused, finalize};
 use super::super::state_machine::IO;
@@ -111,6 +110,7 @@ pub struct LaneSocket {
     inbox: Option<Arc<Mutex<Inbox>>>,
 }
 
+/// Returns a second descriptor for a connected Unix domain socket. Only Linux has lanes. Throws `IO`.
 #[napi(catch_unwind)]
 pub fn lane_socket_of(descriptor: i32) -> Result<LaneSocket, Refused> {
     // SAFETY: the calling thread owns the socket, and cannot close it during this call.
@@ -121,7 +121,8 @@ pub fn lane_socket_of(descriptor: i32) -> Result<LaneSocket, Refused> {
     })
 }
 
-#[napi(catch_unwind)]
+/// For the simulator: returns both ends of a connection that buffers `capacity` bytes in each direction.
+#[napi(catch_unwind, ts_return_type = "[LaneSocket, LaneSocket]")]
 pub fn lane_sockets_simulated(capacity: u32) -> Vec<LaneSocket> {
     let (inboxes, capacity) = (<[Arc<Mutex<Inbox>>; 2]>::default(), capacity as usize);
     let socket = |side: usize| {
@@ -136,12 +137,14 @@ pub fn lane_sockets_simulated(capacity: u32) -> Vec<LaneSocket> {
 
 #[napi]
 impl LaneSocket {
+    /// For a simulated socket: returns whether it would have woken the disk thread since the last call.
     #[napi(catch_unwind)]
     pub fn take_event(&self) -> bool {
         let take = |inbox: &Arc<Mutex<Inbox>>| std::mem::take(&mut inbox.lock().has_event);
         self.inbox.as_ref().is_some_and(take)
     }
 
+    /// Closes the connection, unless it has become a lane.
     #[napi(catch_unwind)]
     pub fn close(&mut self) {
         self.end = None;
@@ -173,6 +176,7 @@ impl Logs {
 
 #[napi]
 impl Logs {
+    /// G13, on a voter: adds a lane, which counts once the standby has opened its end. Throws `IO`.
     #[napi(catch_unwind)]
     pub fn accept_lane(&mut self, socket: &mut LaneSocket) -> Result<(), Refused> {
         let socket = self.watch(socket)?;
@@ -182,6 +186,7 @@ impl Logs {
         })
     }
 
+    /// On the standby `id`: adds the lane to `voter`. Throws `IO`.
     #[napi(catch_unwind)]
     pub fn open_lane(&mut self, socket: &mut LaneSocket, id: f64, voter: f64) -> Result<(), Refused> {
         let socket = self.watch(socket)?;
@@ -191,11 +196,13 @@ impl Logs {
         })
     }
 
+    /// Returns the number of processes to which this one has a lane. A lane also closes by itself.
     #[napi(catch_unwind)]
     pub fn lane_count(&self) -> Result<u32, Refused> {
         self.shared.with(|state| Ok(state.logs.lane_count() as u32))
     }
 
+    /// Keeps later frames on the lane of `peer`, if it has one, from overtaking those now on the bulk connection.
     #[napi(catch_unwind)]
     pub fn fence_lane(&self, peer: f64) -> Result<(), Refused> {
         self.shared.with(|state| {
@@ -204,11 +211,13 @@ impl Logs {
         })
     }
 
+    /// Whether a lane waits at such a fence.
     #[napi(catch_unwind)]
     pub fn has_fences(&self) -> Result<bool, Refused> {
         self.shared.with(|state| Ok(state.logs.has_fences()))
     }
 
+    /// While one does, this must be called once in each event loop iteration, followed by `advance`.
     #[napi(catch_unwind)]
     pub fn approach_fences(&self) -> Result<(), Refused> {
         self.shared.with(|state| {
@@ -217,6 +226,7 @@ impl Logs {
         })
     }
 
+    /// Closes the lane of `peer`, or else all lanes. The next `advance` resends what they may have lost.
     #[napi(catch_unwind)]
     pub fn close_lanes(&mut self, now: f64, peer: Option<f64>) -> Result<(), Refused> {
         if peer.is_none() {

@@ -1,6 +1,4 @@
-//! How native threads advance the logs that the shard worker has lent (rule G11). `src/native/addon-log.ts` documents
-//! the methods.
-#![allow(missing_docs, reason = "see above")]
+//! How native threads advance the logs that the shard worker has lent (rule G11).
 
 use super::super::runtime::guard::{Refused, guarded};
 use super::apply_thread::ApplyThread;
@@ -75,9 +73,11 @@ pub fn time_until(deadline: Ms) -> Duration {
     Duration::try_from_secs_f64((deadline - boottime_ms()).max(0.0) / 1e3).unwrap_or(Duration::MAX)
 }
 
+/// A rejected append or a closed lane.
 #[napi(object, object_from_js = false)]
 pub struct LogIncident {
     pub shard: Option<u32>,
+    /// The other process, or 0.
     pub peer: f64,
     pub text: String,
 }
@@ -90,6 +90,8 @@ pub struct WokenThreads {
 
 #[napi]
 impl Logs {
+    /// G11: lets native threads advance the logs, until any other method of them is called. Returns when the next call
+    /// times out, or null if the logs cannot be lent now.
     #[napi(catch_unwind)]
     pub fn lend(&self, is_wall_accepted: bool) -> Result<Option<f64>, Refused> {
         let deadlines = self.shared.with_lendable(|lendable| {
@@ -106,6 +108,7 @@ impl Logs {
         Ok(Some(deadlines.driver))
     }
 
+    /// Ends a loan, and returns whether any entry was appended or applied during it. Throws the fault of a borrower.
     #[napi(catch_unwind)]
     pub fn reclaim(&self) -> Result<bool, Refused> {
         self.shared.with_lendable(|lendable| match lendable.fault.take() {
@@ -114,12 +117,14 @@ impl Logs {
         })
     }
 
+    /// Returns why a borrower has ended the last loan, or why the last `lend` has returned null.
     #[napi(catch_unwind)]
     pub fn driver_work(&self) -> Result<Option<String>, Refused> {
         self.shared
             .with_lendable(|lendable| Ok(lendable.driver_work.map(|work| work.to_string())))
     }
 
+    /// Returns the incidents since the last call. Each shard keeps the last 32, and so do the lanes.
     #[napi(catch_unwind)]
     pub fn take_incidents(&self) -> Result<Vec<LogIncident>, Refused> {
         let describe = |incident: log::Incident| LogIncident {
@@ -131,17 +136,20 @@ impl Logs {
             .with(|state| Ok(state.logs.take_incidents().map(describe).collect()))
     }
 
+    /// For the simulator: whether wake-ups go to the disk thread. False once a borrower has handed the logs back.
     #[napi(catch_unwind)]
     pub fn is_lent(&self) -> bool {
         self.shared.loan().is_lent()
     }
 
+    /// For the simulator: does what the disk thread does between two rounds. Returns when that thread wakes by itself.
     #[napi(catch_unwind)]
     pub fn step_disk_thread(&self, now: f64, wall_ms: f64, has_lane_event: bool) -> f64 {
         self.set_virtual_clocks(now, wall_ms);
         advance_lent(self.shared.loan(), Borrower::Disk { has_lane_event })
     }
 
+    /// For the simulator: the apply thread of `shard` ends its entry, and runs what a loan has queued behind it.
     #[napi(catch_unwind)]
     pub fn step_apply_thread(&self, now: f64, wall_ms: f64, shard: u32) {
         self.set_virtual_clocks(now, wall_ms);
@@ -151,6 +159,7 @@ impl Logs {
         }
     }
 
+    /// For the simulator: returns the threads that the loan has woken since the last call.
     #[napi(catch_unwind)]
     pub fn take_wake_ups(&self) -> WokenThreads {
         WokenThreads {
@@ -159,6 +168,7 @@ impl Logs {
         }
     }
 
+    /// For the simulator: while set, calls leave the logs lent. Setting it refreshes the fields.
     #[napi(catch_unwind)]
     pub fn set_peeking(&self, is_peeking: bool) -> Result<(), Refused> {
         self.shared.set_peeking(is_peeking)

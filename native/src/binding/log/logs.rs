@@ -31,16 +31,15 @@ pub(super) fn is_late_from_now() -> impl Fn() -> bool {
 
 finalize!(Logs);
 
-/// [`Options`] for JavaScript.
-#[napi(object)]
-#[allow(
-    missing_docs,
-    reason = "`NativeLogOptions` in `src/raft/native-log.ts` describes the fields"
-)]
+/// What does not change while a shard is open. `Limits` in `src/raft/types.ts` describes the limits.
+#[napi(object, js_name = "NativeLogOptions")]
 pub struct LogOptions {
     pub shard: u32,
+    /// The state machine. Without one, entries may contain any bytes, and the driver finishes each of them.
     pub machine: Option<u32>,
+    /// The id of this process.
     pub id: f64,
+    /// The newest snapshot.
     pub base_index: f64,
     pub base_term: f64,
     pub append_bytes_max: f64,
@@ -49,12 +48,18 @@ pub struct LogOptions {
     pub uncommitted_bytes_max: f64,
     pub memory_bytes_max: f64,
     pub heartbeat_ms: f64,
+    /// How long a request may wait for its outcome.
     pub timeout_ms: f64,
+    /// P1: whether a power failure can remove acknowledged entries.
     pub is_unsynced: bool,
+    /// R12: whether this process is a standby. Default: false.
     pub is_standby: Option<bool>,
+    /// H3: whether this process begins as a non-host.
     pub is_non_host: bool,
+    /// The cluster versions of this release.
     pub oldest_version: u32,
     pub newest_version: u32,
+    /// A random integer, from which session ids and the seeds in entries follow.
     pub seed: f64,
 }
 
@@ -86,7 +91,7 @@ impl From<LogOptions> for Options {
     }
 }
 
-/// See [`log::Logs`].
+/// The logs of all shards. After each `advance`, the driver takes all frames, executing shards and reports.
 #[napi(custom_finalize)]
 pub struct Logs {
     pub(super) shared: Shared,
@@ -105,7 +110,8 @@ impl Drop for Logs {
     }
 }
 
-/// Creates the logs of the store that has `machine` as its first shard.
+/// Creates the logs of the store that has `machine` as its first shard. With `is_stepped`, they leave each entry to the
+/// driver and read no real time, as a simulation needs.
 #[napi(catch_unwind)]
 pub fn logs_open(machine: Option<u32>, is_stepped: bool) -> Result<Logs, Refused> {
     // The caller is the shard worker, which applies the entries of these logs.
@@ -147,7 +153,7 @@ impl Logs {
 
 #[napi]
 impl Logs {
-    /// Returns a descriptor that becomes readable when the worker has to advance the logs.
+    /// Returns a descriptor that becomes readable when the worker has to advance the logs. Throws `IO`.
     #[napi(catch_unwind)]
     pub fn listen(&self) -> Result<i32, Refused> {
         let loan = self.shared.loan();
@@ -160,7 +166,8 @@ impl Logs {
         listen(|wake| loan.set_wake_worker(Some(wake())))
     }
 
-    /// See [`log::Logs::open`].
+    /// Adds a shard with an empty log. `fields` receives each `Field` after each call. `queue` receives its entries,
+    /// terms and votes. Without a queue, they count as durable immediately. See [`log::Logs::open`].
     #[napi(catch_unwind)]
     pub fn open(
         &self,
@@ -189,13 +196,15 @@ impl Logs {
         })
     }
 
-    /// See [`log::Logs::suspend`].
+    /// W4: closes a shard between two entries, and keeps the session of this process for `continue_suspended`.
     #[napi(catch_unwind)]
     pub fn suspend(&self, shard: u32) -> Result<(), Refused> {
         self.shared.with(|state| Ok(state.logs.suspend(shard as u16)?))
     }
 
-    /// See [`log::Logs::continue_suspended`].
+    /// Called when a suspended shard is open again and has its stored entries. Its log continues with the session and
+    /// the applied index of the suspended one. Throws `FAULTED` if it has neither the last applied entry nor a newer
+    /// snapshot (rule W5). See [`log::Logs::continue_suspended`].
     #[napi(catch_unwind)]
     pub fn continue_suspended(&self, shard: u32, now: f64) -> Result<(), Refused> {
         self.shared.with(|state| {
@@ -206,7 +215,8 @@ impl Logs {
         })
     }
 
-    /// See [`log::Logs::receive`]. Returns the position after the handled frames.
+    /// Handles the frames of `peer` from `start` on. Returns the position of the first one that is incomplete,
+    /// malformed, of another kind, or that needs a decision of the driver.
     #[napi(catch_unwind)]
     pub fn receive(&self, now: f64, peer: f64, bytes: &[u8], start: u32, end: u32) -> Result<u32, Refused> {
         self.shared.with(|state| {
@@ -215,7 +225,7 @@ impl Logs {
         })
     }
 
-    /// See [`log::Logs::take_requests`].
+    /// Moves the requests of the callers into the sessions, as `advance` does first unless it `leaves_requests`.
     #[napi(catch_unwind)]
     pub fn take_requests(&self, now: f64) -> Result<(), Refused> {
         self.shared.with(|state| {
@@ -224,7 +234,8 @@ impl Logs {
         })
     }
 
-    /// See [`log::Logs::advance`]. Real time must not influence a simulation, so a stepped log is never late.
+    /// Proposes, sends, commits and applies. Returns the time of the next call, which is minus infinity if work is left.
+    /// Real time must not influence a simulation, so a stepped log is never late.
     #[napi(catch_unwind)]
     pub fn advance(
         &self,
@@ -249,14 +260,14 @@ impl Logs {
         })
     }
 
-    /// Returns the peer of the next frames, or 0.
+    /// Returns the peer of the next `take_frames`, or 0.
     #[napi(catch_unwind)]
     pub fn next_receiver(&self) -> Result<f64, Refused> {
         self.shared
             .with(|state| Ok(state.logs.outbox.next_receiver().unwrap_or(0) as f64))
     }
 
-    /// Copies these frames to `into`, and returns their size. Returns a new Buffer if they do not fit.
+    /// Copies all frames for that peer to `into`, and returns their size. Returns a new Buffer if they do not fit.
     #[napi(catch_unwind)]
     pub fn take_frames<'env>(
         &self,
@@ -296,7 +307,7 @@ impl Logs {
         })
     }
 
-    /// Frees all logs, and closes the socket of [`Logs::listen`].
+    /// Frees all logs, and closes the socket of [`Logs::listen`]. Further calls throw `CLOSED`.
     #[napi(catch_unwind)]
     pub fn close(&mut self) {
         self.stop_listening();

@@ -1,5 +1,4 @@
-//! The replicated log for the shard worker and its callers. `src/native/addon-log.ts` and `src/raft/native-log.ts`
-//! document the methods.
+//! The replicated log for the shard worker and its callers.
 
 mod apply_thread;
 mod caller;

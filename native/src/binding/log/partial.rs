@@ -6,16 +6,14 @@ use crate::state_machine::Outcome;
 use napi_derive::napi;
 
 #[napi]
-#[allow(
-    missing_docs,
-    reason = "`NativeShardLog` in `src/native/addon-log.ts` describes the methods"
-)]
 impl ShardLog {
+    /// H3: changes the source of the outcomes, as soon as that is possible. Must be called between two entries.
     #[napi(catch_unwind)]
     pub fn set_non_host(&self, now: f64, is_non_host: bool) -> Result<(), Refused> {
         self.attempt(|log| log.set_non_host(now, is_non_host))
     }
 
+    /// H3: handles the outcomes of the entry at `index`, which a leader has sent.
     #[napi(catch_unwind)]
     pub fn non_host_outcomes(
         &self,
@@ -28,17 +26,5 @@ impl ShardLog {
             .collect::<Result<_, _>>()
             .map_err(malformed)?;
         self.attempt(|log| log.own.received(now, session as u64, index as u64, &outcomes))
-    }
-
-    #[napi(catch_unwind)]
-    pub fn commit_all(&self) -> Result<(), Refused> {
-        self.attempt(|log| log.entries.commit_to(log.entries.last_index()))
-    }
-
-    #[napi(catch_unwind)]
-    pub fn probe_end(&self, now: f64, id: f64) -> Result<(), Refused> {
-        self.for_follower(id, |progress, entries| {
-            progress.probe(entries.last_index() + 1, now)
-        })
     }
 }

@@ -17,15 +17,18 @@ use std::collections::VecDeque;
 
 finalize!(ShardLog);
 
-/// See [`crate::log::ShardLog`].
+/// The log of one shard. No method sends or applies anything: that happens when the driver next advances the logs.
+///
+/// An invariant violation throws the code `FAULTED`, or `LOST_STATE` if a majority has lost a committed entry (rule P4).
+/// Malformed bytes of a peer throw the code `PROTOCOL`.
 #[napi(custom_finalize)]
 pub struct ShardLog {
     shared: Shared,
     shard: u16,
 }
 
-/// A copy of an entry.
-#[napi(object, object_from_js = false)]
+/// A copy of an entry, with its kind as a numeric code.
+#[napi(object, js_name = "NativeEntry", object_from_js = false)]
 pub struct LogEntry<'env> {
     /// The position in the log.
     pub index: f64,
@@ -141,43 +144,45 @@ impl ShardLog {
 }
 
 #[napi]
-#[allow(
-    missing_docs,
-    reason = "`NativeLog` in `src/raft/native-log.ts` describes the methods"
-)]
 impl ShardLog {
     #[napi(catch_unwind)]
     pub fn set_conditions(&self, bits: u32) -> Result<(), Refused> {
         self.run(|log| log.conditions = Conditions(bits))
     }
 
+    /// Becomes a follower that accepts `append` messages from `leader` in `term`, or from nobody if `leader` is 0.
     #[napi(catch_unwind)]
     pub fn follow(&self, term: f64, leader: f64) -> Result<(), Refused> {
         self.attempt(|log| log.follow(term as u64, leader as u64))
     }
 
+    /// Leads the current term. Nothing commits before `barrier_until` (rule E7), or before `set_members`.
     #[napi(catch_unwind)]
     pub fn lead(&self, barrier_until: f64) -> Result<(), Refused> {
         self.run(|log| log.lead(barrier_until))
     }
 
+    /// For a test that acts as the disk: adds a durable entry at startup.
     #[napi(catch_unwind)]
     pub fn recover(&self, term: f64, kind: u32, data: &[u8]) -> Result<(), Refused> {
         let kind = kind_of(kind)?;
         self.run(|log| log.entries.append_recovered(term as u64, kind, data))
     }
 
+    /// Adds an entry of the current term, and returns its index. It does not commit within this call.
     #[napi(catch_unwind)]
     pub fn append(&self, now: f64, kind: u32, data: &[u8]) -> Result<f64, Refused> {
         let kind = kind_of(kind)?;
         self.run(|log| log.append(now, kind, data) as f64)
     }
 
+    /// Whether this process leads, and may append requests of this size (rules R8 and E9).
     #[napi(catch_unwind)]
     pub fn accepts(&self, bytes: u32) -> Result<bool, Refused> {
         self.read(|log| log.accepts(bytes as usize))
     }
 
+    /// Returns null unless the entry is in memory. The one that was applied last, or is being applied, always is.
     #[napi(catch_unwind)]
     pub fn entry<'env>(&self, env: &'env Env, index: f64) -> Result<Option<LogEntry<'env>>, Refused> {
         let copy =
@@ -190,16 +195,19 @@ impl ShardLog {
         self.read(|log| log.entries.term(index as u64).map(|term| term as f64))
     }
 
+    /// Returns the size of all entries after `index`. It is an estimate if that entry is only on disk (rule R11).
     #[napi(catch_unwind)]
     pub fn bytes_after(&self, index: f64) -> Result<f64, Refused> {
         self.read(|log| log.entries.bytes_after(index as u64) as f64)
     }
 
+    /// Returns how far to compact the log so that the remaining entries up to `index` total at most `bytes`.
     #[napi(catch_unwind)]
     pub fn lowest_index_within(&self, index: f64, bytes: f64) -> Result<f64, Refused> {
         self.read(|log| log.entries.lowest_index_within(index as u64, bytes as u64) as f64)
     }
 
+    /// Returns the configurations appended since the last call. An item without `data` is a truncation (rule C1).
     #[napi(catch_unwind)]
     pub fn take_configurations<'env>(
         &self,
@@ -216,17 +224,21 @@ impl ShardLog {
         copies.collect()
     }
 
+    /// Queues the term and vote for the disk, after all existing entries and before all later ones. They are durable
+    /// once `Field.finishedWrite` reaches the returned sequence number, and the log then notifies the driver.
     #[napi(catch_unwind)]
     pub fn store_hard_state(&self, term: f64, vote: f64) -> Result<f64, Refused> {
         let (term, vote) = (term as u64, vote as u64);
         self.run(|log| log.store_hard_state(HardState { term, vote }) as f64)
     }
 
+    /// Returns the slowest recent disk write latency, or the age of the oldest in-flight write if that is longer.
     #[napi(catch_unwind)]
     pub fn write_latency_ms(&self, now: f64) -> Result<f64, Refused> {
         self.read(|log| log.storing.latency_ms(now))
     }
 
+    /// P4: throws if this entry of the leader contradicts the committed part of the log.
     #[napi(catch_unwind)]
     pub fn check_committed(&self, index: f64, term: f64) -> Result<(), Refused> {
         Ok(self.read(|log| log.entries.check_committed(entry_id(index, term)))??)
@@ -237,11 +249,14 @@ impl ShardLog {
         self.shorten(|entries| entries.compact(index as u64))
     }
 
+    /// Restarts the log after an installed snapshot (rule S3). Keeps later entries if the one at `index` has `term`.
     #[napi(catch_unwind)]
     pub fn restore(&self, index: f64, term: f64) -> Result<(), Refused> {
         self.shorten(|entries| entries.restore(entry_id(index, term)))
     }
 
+    /// Checks an `append` or `appendReply`, and changes nothing. Returns its configurations, and its entries of an
+    /// unknown cluster version. Throws an error with the code `PROTOCOL` if it is malformed.
     #[napi(catch_unwind)]
     pub fn inspect<'env>(&self, env: &'env Env, body: &[u8]) -> Result<Vec<LogEntry<'env>>, Refused> {
         self.read(|log| {
@@ -253,6 +268,7 @@ impl ShardLog {
         })?
     }
 
+    /// Handles an `append` of the current leader, or on the leader an `appendReply` of the current term.
     #[napi(catch_unwind)]
     pub fn receive(&self, now: f64, body: &[u8]) -> Result<(), Refused> {
         self.attempt(|log| {
@@ -261,6 +277,7 @@ impl ShardLog {
         })
     }
 
+    /// Follows the commit index and the clocks in a heartbeat of the current leader.
     #[napi(catch_unwind)]
     pub fn heartbeat(&self, now: f64, commit: f64, time: &[u8]) -> Result<(), Refused> {
         self.attempt(|log| log.receive_heartbeat(now, commit as u64, time))
@@ -271,11 +288,13 @@ impl ShardLog {
         self.run(|log| log.heard.commit = 0)
     }
 
+    /// Sets the version of the command semantics to stamp on new entries (rule V1).
     #[napi(catch_unwind)]
     pub fn set_version(&self, version: u32) -> Result<(), Refused> {
         self.run(|log| log.proposing.version = version as u16)
     }
 
+    /// Sets the voters and the followers of a leader. `fields` receives each `FollowerField` of each follower.
     #[napi(catch_unwind)]
     pub fn set_members(
         &self,
@@ -295,16 +314,20 @@ impl ShardLog {
         })
     }
 
+    /// F2: nothing commits until these processes have acknowledged it.
     #[napi(catch_unwind)]
     pub fn set_leaseholders(&self, leaseholders: Vec<f64>) -> Result<(), Refused> {
         self.as_leader(|leader, _| leader.leaseholders = integers(leaseholders))
     }
 
+    /// R5: returns the index that a quorum has on disk.
     #[napi(catch_unwind)]
     pub fn quorum_index(&self) -> Result<f64, Refused> {
         self.as_leader(|leader, entries| leader.quorum_index(entries) as f64)
     }
 
+    /// Retries a commit that was waiting for a lease to expire, and probes followers that have left entries
+    /// unacknowledged for more than `timeout_ms` (rule R3).
     #[napi(catch_unwind)]
     pub fn tick(&self, now: f64, timeout_ms: f64) -> Result<(), Refused> {
         self.attempt(|log| {
@@ -315,6 +338,7 @@ impl ShardLog {
         })
     }
 
+    /// Returns the followers that have come to need a snapshot since the last call.
     #[napi(catch_unwind)]
     pub fn take_snapshots(&self) -> Result<Vec<f64>, Refused> {
         self.as_leader(|leader, _| leader.snapshots.drain(..).map(|id| id as f64).collect())
@@ -331,6 +355,7 @@ impl ShardLog {
         self.for_follower(id, |progress, _| progress.set_supply(supplies[supply as usize]))
     }
 
+    /// Notes that a caller on follower `id` is waiting for `index`, so its commit is announced without delay (rule R10).
     #[napi(catch_unwind)]
     pub fn awaits(&self, id: f64, index: f64) -> Result<(), Refused> {
         self.for_follower(id, |progress, _| progress.awaits(index as u64))
@@ -344,6 +369,8 @@ impl ShardLog {
         })
     }
 
+    /// Records that the snapshot at `index` was sent. No other snapshot is requested before `replying_until`, unless the
+    /// follower replies.
     #[napi(catch_unwind)]
     pub fn snapshot_sent(&self, now: f64, id: f64, index: f64, replying_until: f64) -> Result<(), Refused> {
         self.for_follower(id, |progress, _| {
@@ -356,10 +383,24 @@ impl ShardLog {
         self.for_follower(id, |progress, _| progress.snapshot_failed(retry_at))
     }
 
+    /// The follower has all entries up to `index` on its disk.
     #[napi(catch_unwind)]
     pub fn snapshot_replied(&self, now: f64, id: f64, index: f64) -> Result<(), Refused> {
         self.for_follower(id, |progress, entries| {
             progress.accepted(now, entries, index as u64)
+        })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn commit_all(&self) -> Result<(), Refused> {
+        self.attempt(|log| log.entries.commit_to(log.entries.last_index()))
+    }
+
+    /// Puts a follower back into the probe state, starting from the end of the log.
+    #[napi(catch_unwind)]
+    pub fn probe_end(&self, now: f64, id: f64) -> Result<(), Refused> {
+        self.for_follower(id, |progress, entries| {
+            progress.probe(entries.last_index() + 1, now)
         })
     }
 }

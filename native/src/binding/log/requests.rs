@@ -11,8 +11,8 @@ use napi::Env;
 use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
 
-/// [`Abandoned`] for JavaScript.
-#[napi(object)]
+/// Consecutive requests of one calling thread that get no reply.
+#[napi(object, js_name = "NativeAbandoned")]
 pub struct AbandonedRequests {
     /// See [`Abandoned::caller`].
     pub caller: u32,
@@ -21,6 +21,7 @@ pub struct AbandonedRequests {
     /// See [`Abandoned::count`].
     pub count: f64,
     /// The code of the error.
+    #[napi(ts_type = "'NO_QUORUM' | 'TIMEOUT' | 'SESSION_EXPIRED' | 'WITHDRAWN'")]
     pub code: String,
     /// See [`Abandoned::may_take_effect`].
     pub may_take_effect: bool,
@@ -45,16 +46,14 @@ impl From<Abandoned> for AbandonedRequests {
 }
 
 #[napi]
-#[allow(
-    missing_docs,
-    reason = "`NativeShardLog` in `src/native/addon-log.ts` describes the methods"
-)]
 impl ShardLog {
+    /// D3: continues the group clock from the newest time in storage.
     #[napi(catch_unwind)]
     pub fn recover_clock(&self, now: f64, stored: GroupTime, is_same_boot: bool) -> Result<(), Refused> {
         self.run(|log| log.clock = GroupClock::recovered(now, stored.into(), is_same_boot))
     }
 
+    /// Reads the group clock of a leader, and returns a payload without requests.
     #[napi(catch_unwind)]
     pub fn empty_payload<'env>(
         &self,
@@ -81,6 +80,7 @@ impl ShardLog {
         )
     }
 
+    /// Queues or refuses the session batches in the body of a frame. Returns their session, or 0.
     #[napi(catch_unwind)]
     pub fn proposal(&self, from: f64, body: &[u8]) -> Result<f64, Refused> {
         let proposal = parse_proposal(body).map_err(malformed)?;
@@ -88,36 +88,43 @@ impl ShardLog {
         Ok(proposal.session as f64)
     }
 
+    /// Asks another process to send its requests again.
     #[napi(catch_unwind)]
     pub fn refuse(&self, sender: f64) -> Result<(), Refused> {
         self.run(|log| log.refuse(sender as u64))
     }
 
+    /// X3: the leader has refused requests of this process, so all are sent again after a pause.
     #[napi(catch_unwind)]
     pub fn refused(&self, now: f64) -> Result<(), Refused> {
         self.run(|log| log.own.refused(now))
     }
 
+    /// X3: the leader or the connection to it has changed. Repeats the requests, and refuses the queued ones of others.
     #[napi(catch_unwind)]
     pub fn leader_changed(&self, now: f64) -> Result<(), Refused> {
         self.run(|log| log.leader_changed(now))
     }
 
+    /// Continues in a new session. The requests that were sent are abandoned.
     #[napi(catch_unwind)]
     pub fn restart_session(&self) -> Result<(), Refused> {
         self.run(|log| log.own.session.restart())
     }
 
+    /// F8: sets the end of the read lease, or 0, and its bound if that has changed.
     #[napi(catch_unwind)]
     pub fn set_read_lease(&self, until: f64, bound: Option<f64>) -> Result<(), Refused> {
         self.run(|log| log.set_read_lease(until, bound.map(|index| index as u64)))
     }
 
+    /// Lets the requests leave that have waited because of the condition `reportsRequests`.
     #[napi(catch_unwind)]
     pub fn release_requests(&self) -> Result<(), Refused> {
         self.run(|log| log.has_new_requests = false)
     }
 
+    /// Abandons the requests with a deadline up to `until`, with `TIMEOUT` or else `NO_QUORUM`. Spares patient ones.
     #[napi(catch_unwind)]
     pub fn expire(&self, until: f64, has_quorum: bool) -> Result<(), Refused> {
         let code = if has_quorum {
@@ -128,11 +135,13 @@ impl ShardLog {
         self.run(|log| log.own.session.expire(until, code))
     }
 
+    /// X8: abandons the patient requests that `expire` has spared, with `TIMEOUT`.
     #[napi(catch_unwind)]
     pub fn expire_patient(&self) -> Result<(), Refused> {
         self.run(|log| log.own.session.expire_patient())
     }
 
+    /// Abandons those of the caller's requests that were never sent.
     #[napi(catch_unwind)]
     pub fn withdraw(&self, caller: u32, ids: Vec<f64>) -> Result<(), Refused> {
         self.run(|log| log.own.session.withdraw(caller as usize, integers(ids)))
@@ -143,21 +152,25 @@ impl ShardLog {
         self.run(|log| log.own.session.abandoned.drain(..).map(Into::into).collect())
     }
 
+    /// X2: takes the outcomes of the requests in a loaded snapshot from its sessions, and follows its clocks.
     #[napi(catch_unwind)]
     pub fn snapshot_loaded(&self, now: f64, time: GroupTime) -> Result<(), Refused> {
         self.attempt(|log| log.snapshot_loaded(now, time.into()))
     }
 
+    /// The entry that was being executed is applied, with these outcomes.
     #[napi(catch_unwind)]
     pub fn finish_entry(&self, now: f64, outcomes: Option<&[u8]>) -> Result<(), Refused> {
         self.attempt(|log| log.finish_entry(now, outcomes.unwrap_or_default().into()))
     }
 
+    /// D6: whether the last applied entry is a comparison.
     #[napi(catch_unwind)]
     pub fn is_at_comparison(&self) -> Result<bool, Refused> {
         self.read(|log| log.is_at_comparison())
     }
 
+    /// The driver has seen the last applied entry, so its outcomes leave, and the next one can start.
     #[napi(catch_unwind)]
     pub fn resume(&self, now: f64) -> Result<(), Refused> {
         self.attempt(|log| log.resume(now))
@@ -168,11 +181,13 @@ impl ShardLog {
         self.run(|log| log.proposing.rate = bytes_per_ms)
     }
 
+    /// Returns the milliseconds from the proposal to the commit of each entry since the last call.
     #[napi(catch_unwind)]
     pub fn take_durations(&self) -> Result<Vec<f64>, Refused> {
         self.run(|log| std::mem::take(&mut log.proposing.durations))
     }
 
+    /// For the simulator: the next entry with requests evicts this key.
     #[napi(catch_unwind)]
     pub fn evict_next(&self, key: String) -> Result<(), Refused> {
         let request = Control::Evict {

@@ -1,8 +1,4 @@
 //! The commands that connect the log of a shard with the entries in its files (rule R11).
-#![allow(
-    missing_docs,
-    reason = "`src/native/addon-log.ts` describes the methods and fields"
-)]
 
 use super::super::disk::{LogEntries, LogQueue};
 use super::super::runtime::guard::{Refused, finalize, guarded};
@@ -17,11 +13,14 @@ use std::sync::Arc;
 
 finalize!(LogRead);
 
-#[napi(object, object_from_js = false)]
+/// Consecutive entries. `native/src/log/excerpt.rs` describes their layout.
+#[napi(object, js_name = "NativeExcerpt", object_from_js = false)]
 pub struct LogExcerpt<'env> {
     pub bytes: BufferSlice<'env>,
     pub last_index: f64,
+    /// The CRC-32 of the last entry's data.
     pub last_crc: u32,
+    /// The latest wall clock in the entries, or 0 if they are all configurations.
     pub wall_ms: f64,
 }
 
@@ -43,7 +42,7 @@ pub struct LogDamage {
     pub message: String,
 }
 
-/// See [`Read`].
+/// A request to the disk thread for an excerpt. See [`Read`].
 #[napi(custom_finalize)]
 pub struct LogRead {
     /// `None` once the result is taken, so that the entries do not wait for the garbage collector.
@@ -52,6 +51,7 @@ pub struct LogRead {
 
 #[napi]
 impl LogRead {
+    /// Returns null until the read has finished, and then the result once. Throws if the log file cannot be read.
     #[napi(catch_unwind)]
     pub fn take<'env>(&mut self, env: &'env Env) -> Result<Option<LogExcerpt<'env>>, Refused> {
         let Some(read) = self.read.take_if(|read| read.result.get().is_some()) else {
@@ -69,11 +69,14 @@ impl LogRead {
 
 #[napi]
 impl ShardLog {
+    /// Takes over those entries on disk that continue this empty log.
     #[napi(catch_unwind)]
     pub fn recover_stored(&self, stored: &LogEntries) -> Result<(), Refused> {
         self.run(|log| log.entries.recover(stored.outline.clone(), stored.reads.clone()))
     }
 
+    /// W5: queues this log's applied entries after `after` for another log's disk, and replaces the end of `stored` by
+    /// them.
     #[napi(catch_unwind)]
     pub fn store_applied(
         &self,
@@ -99,16 +102,20 @@ impl ShardLog {
         is_stored.ok_or_else(|| Refused::new(FAULTED, "only entries in memory are stored".to_string()))
     }
 
+    /// Returns the header of the newest payload, which is empty if the log has none.
     #[napi(catch_unwind)]
     pub fn newest_header<'env>(&self, env: &'env Env) -> Result<BufferSlice<'env>, Refused> {
         self.read(|log| copied(env, log.entries.newest_header()))?
     }
 
+    /// Returns the size of the entries in memory.
     #[napi(catch_unwind)]
     pub fn memory_bytes(&self) -> Result<f64, Refused> {
         self.read(|log| log.entries.memory_bytes() as f64)
     }
 
+    /// Copies the entries after `after` up to `until` for the archive, and ends early with the entry that reaches
+    /// `bytes_max`. Returns null if the range is empty, or if a part of it is not in memory.
     #[napi(catch_unwind)]
     pub fn excerpt<'env>(
         &self,
@@ -123,6 +130,7 @@ impl ShardLog {
         excerpt_of(env, found)
     }
 
+    /// Like `excerpt`, for committed entries on disk. Returns null unless the first of them is evicted (rule R11).
     #[napi(catch_unwind)]
     pub fn read_back(&self, after: f64, until: f64, bytes_max: u32) -> Result<Option<LogRead>, Refused> {
         let read = self.read(|log| {
@@ -132,21 +140,26 @@ impl ShardLog {
         Ok(read.map(|read| LogRead { read: Some(read) }))
     }
 
+    /// S10: asks the disk thread to check the log files now, ahead of any waiting writes.
     #[napi(catch_unwind)]
     pub fn inspect_files(&self) -> Result<(), Refused> {
         self.read(|log| log.entries.reads().map_or((), Reads::inspect))
     }
 
+    /// Whether `damage` does not have the result of that check yet.
     #[napi(catch_unwind)]
     pub fn is_inspecting_files(&self) -> Result<bool, Refused> {
         self.read(|log| log.entries.reads().is_some_and(Reads::is_inspecting))
     }
 
+    /// S9: whether the disk thread has found the snapshot file missing or changed since the last call.
     #[napi(catch_unwind)]
     pub fn take_snapshot_change(&self) -> Result<bool, Refused> {
         self.read(|log| log.entries.reads().is_some_and(Reads::take_snapshot_change))
     }
 
+    /// Describes a damaged file, which a compaction up to `until` removes. `index` is an entry that a reader needs, or
+    /// 0.
     #[napi(catch_unwind)]
     pub fn damage(&self) -> Result<Option<LogDamage>, Refused> {
         let damage = self.read(|log| log.entries.damage())?;

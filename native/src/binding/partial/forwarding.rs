@@ -1,4 +1,4 @@
-//! The events of a shard between its leader and its non-hosts. `src/native/addon-partial.ts` documents the methods.
+//! The events of a shard between its leader and its non-hosts.
 
 use crate::binding::calls::blocked_clients::socket_by_id;
 use crate::binding::runtime::guard::{Refused, finalize};
@@ -47,19 +47,20 @@ impl Forwarding {
         self.worker.id() as f64
     }
 
-    /// See [`Keyspace::become_non_host`].
+    /// Stops the events of this process's own keyspace. Must be called between two entries.
     #[napi(catch_unwind)]
     pub fn become_non_host(&self) {
         self.keyspace().map(Keyspace::become_non_host);
     }
 
-    /// See [`Keyspace::become_host`].
+    /// Continues with the events of this process's own keyspace. Returns false if that needs further entries.
     #[napi(catch_unwind)]
     pub fn become_host(&self) -> bool {
         self.keyspace().is_none_or(Keyspace::become_host)
     }
 
-    /// See [`Keyspace::connect_outlet`].
+    /// Lets the next requests contain everything, for a new outlet. If it `has_proxies`, that includes the blocked
+    /// readers (rule Q6). See [`Keyspace::connect_outlet`].
     #[napi(catch_unwind)]
     pub fn connect(&self, has_proxies: bool) {
         if let Some(keyspace) = self.keyspace() {
@@ -67,26 +68,26 @@ impl Forwarding {
         }
     }
 
-    /// See [`Keyspace::disconnect_outlet`].
+    /// The outlet sends no more events. Empties the client-side caches that may miss one.
     #[napi(catch_unwind)]
     pub fn disconnect(&self) {
         self.keyspace().map(Keyspace::disconnect_outlet);
     }
 
-    /// See [`Keyspace::take_non_host_request`].
+    /// Returns the next changes of the subscriptions and awaited keys, or `null` if there are none.
     #[napi(catch_unwind)]
     pub fn take_request(&self) -> Option<Buffer> {
         self.keyspace()?.take_non_host_request().map(Buffer::from)
     }
 
-    /// See [`Keyspace::receive_events`]. Returns false if they are malformed.
+    /// Delivers the result of `take_events`. Returns false if it is malformed.
     #[napi(catch_unwind)]
     pub fn receive(&self, events: &[u8]) -> bool {
         self.keyspace()
             .is_none_or(|keyspace| keyspace.receive_events(events).is_ok())
     }
 
-    /// See [`Keyspace::note_applied_by_leader`].
+    /// The leader has applied the entry at `index`, so later subscriptions and feeds begin after it.
     #[napi(catch_unwind)]
     pub fn note_applied(&self, index: f64) {
         if let Some(keyspace) = self.keyspace() {
@@ -94,7 +95,7 @@ impl Forwarding {
         }
     }
 
-    /// See [`Outlet::request`]. The first request creates the outlet. Returns false if it is malformed.
+    /// Passes the result of `take_request` to an outlet, which the first call creates. Returns false if it is malformed.
     #[napi(catch_unwind)]
     pub fn request(&mut self, outlet: u32, request: &[u8]) -> bool {
         let Some(shard) = &self.shard else { return true };
@@ -102,7 +103,7 @@ impl Forwarding {
         outlet.request(&shard.keyspace, request).is_ok()
     }
 
-    /// See [`Outlet::take`].
+    /// Returns the next events of an outlet. With `reports_progress`, a higher log index alone counts as one.
     #[napi(catch_unwind)]
     pub fn take_events(&mut self, outlet: u32, reports_progress: bool) -> Option<Buffer> {
         let keyspace = &self.shard.as_ref()?.keyspace;
@@ -125,7 +126,7 @@ impl Forwarding {
         }
     }
 
-    /// Frees the old records of the journal that all outlets have read.
+    /// Frees the old records of the journal that all outlets have read. Must be called regularly.
     #[napi(catch_unwind)]
     pub fn trim(&self) {
         let offset = self.outlets.values().filter_map(Outlet::offset).min();
@@ -145,7 +146,7 @@ impl Forwarding {
     }
 }
 
-/// See [`Keyspace::partial`].
+/// Starts to record the events of the state machine `id`, with this process as a non-host. Throws `CLOSED` or `IO`.
 #[napi(catch_unwind)]
 pub fn forwarding_open(
     env: Env,

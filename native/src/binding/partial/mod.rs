@@ -1,4 +1,4 @@
-//! Functions for a cluster with partial replication. `src/native/addon-partial.ts` describes them.
+//! Functions for a cluster with partial replication.
 
 mod forwarding;
 mod state_machine;
@@ -9,10 +9,9 @@ use super::runtime::guard::Refused;
 use super::state_machine::registered;
 use crate::command::route::{join_cursor, split_cursor};
 use crate::keyspace::registry;
-use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
 
-/// The memory of a shard, and its share of the limit.
+/// The memory of a shard in this process, with the settings that limit it.
 #[napi(object)]
 pub struct ShardMemory {
     /// The bytes that count towards the limit.
@@ -22,6 +21,7 @@ pub struct ShardMemory {
     /// The limit of a process.
     pub max_memory: f64,
     /// The name of the policy.
+    #[napi(ts_type = "MaxMemoryPolicy")]
     pub policy: String,
 }
 
@@ -34,21 +34,23 @@ pub struct ScanPosition {
     pub cursor: String,
 }
 
-/// Limits a shard to one of `parts` equal parts of the memory limit.
+/// Limits a shard to one of `parts` equal parts of the memory limit, whatever the other shards use. The first call must
+/// precede the first entry.
 #[napi(catch_unwind)]
 pub fn machine_divide_limit(id: u32, parts: u32) -> Result<(), Refused> {
     registered(id)?.keyspace.divide_limit(parts as usize);
     Ok(())
 }
 
-/// Takes no lock of a segment, so a worker can call it while a script runs (rule G4).
+/// Returns null before [`machine_divide_limit`], and without a memory limit. Takes no lock of a segment, so a worker can
+/// call it while a script runs (rule G4).
 #[napi(catch_unwind)]
 pub fn machine_memory(id: u32) -> Option<ShardMemory> {
     let is_partial_mode = registry::in_use(id)?.keyspace.is_partial_mode();
     memory_budget(id).filter(|_| is_partial_mode)
 }
 
-/// Like [`machine_memory`], but also for shards that share one budget.
+/// Memory usage and budget, across all shards unless `copies` is set. `null` without a limit. Never blocks.
 #[napi(catch_unwind)]
 pub fn memory_budget(id: u32) -> Option<ShardMemory> {
     let keyspace = &registry::in_use(id)?.keyspace;
@@ -61,10 +63,10 @@ pub fn memory_budget(id: u32) -> Option<ShardMemory> {
     })
 }
 
-/// Returns null for an invalid cursor.
+/// Decodes a cursor of a store with several shards. Returns `null` if it is no valid number.
 #[napi(catch_unwind)]
-pub fn split_scan_cursor(cursor: BufferSlice<'_>) -> Option<ScanPosition> {
-    split_cursor(&cursor).ok().map(|(shard, position)| ScanPosition {
+pub fn split_scan_cursor(cursor: &[u8]) -> Option<ScanPosition> {
+    split_cursor(cursor).ok().map(|(shard, position)| ScanPosition {
         shard: shard as u32,
         cursor: position.to_string(),
     })

@@ -35,7 +35,8 @@ impl Extension {
     }
 }
 
-/// Sets the sessions for which the state machine collects outcomes, from the next entry on.
+/// Sets the sessions for which the state machine collects outcomes, from the next entry on. Each peer with partial
+/// replication calls it at its start (rule H3).
 #[napi(catch_unwind)]
 pub fn machine_set_non_hosts(id: u32, sessions: Vec<f64>) -> Result<(), Refused> {
     let sessions = sessions.into_iter().map(|session| session as u64).collect();
@@ -57,7 +58,8 @@ pub fn machine_drop(id: u32) -> Result<(), Refused> {
 
 /// Executes the first reads of a request chunk, and returns their outcomes. Unless `may_inline` is set and the first
 /// read is short, another thread does that. Returns false if it needs longer than `wait_ms`: see [`machine_collect`].
-#[napi(catch_unwind)]
+/// The functions that wait for an entry wait for these reads if `is_read` is set.
+#[napi(catch_unwind, ts_return_type = "Buffer | null | false")]
 pub fn machine_read<'env>(
     env: &'env Env,
     id: u32,

@@ -1,5 +1,5 @@
 import { protocolError } from '../../../base/errors.ts';
-import type { NativeForwarding } from '../../../native/addon-partial.ts';
+import type { NativeForwarding } from '../../../native/addon.ts';
 import type { MemberId } from '../../../raft/types.ts';
 import { type Channel, EventStream, Side, type StreamFrame, sendEnd } from './event-stream.ts';
 

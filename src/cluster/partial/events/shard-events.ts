@@ -4,8 +4,7 @@
  * non-host) receives them from the leader. `native/src/keyspace/changes/partial/mod.rs` explains why no event is lost
  * or duplicated when the source changes.
  */
-import { native } from '../../../native/addon.ts';
-import type { NativeForwarding } from '../../../native/addon-partial.ts';
+import { type NativeForwarding, native } from '../../../native/addon.ts';
 import type { WakeUps } from '../../../native/wake-up-socket.ts';
 import { FrameKind } from '../../../net/codec/frame.ts';
 import type { LogIndex, MemberId } from '../../../raft/types.ts';

@@ -3,7 +3,7 @@ import { HoldfastError, toHoldfastError } from '../../../base/errors.ts';
 import { deferred } from '../../../base/wait.ts';
 import type { ShardId } from '../../../engine/router.ts';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.ts';
-import { type NativeSnapshot, native } from '../../../native/addon.ts';
+import { type NativeRdbSnapshot, native } from '../../../native/addon.ts';
 import { inspect } from '../../../native/inspection.ts';
 import type { Milliseconds, ReadState, Term } from '../../../raft/types.ts';
 import type { SaveFormat } from '../../../rdb/partial-files.ts';
@@ -197,7 +197,7 @@ export class LeaderSave {
    * unlinked as soon as it is complete and open, but competes with the log for disk space until the save ends. Until
    * it is unlinked, it is a temporary file, which the next start removes after a crash.
    */
-  async #write(snapshot: NativeSnapshot): Promise<SnapshotSource | SaveReply> {
+  async #write(snapshot: NativeRdbSnapshot): Promise<SnapshotSource | SaveReply> {
     const { machine, store } = this.#deps;
     const entryId = { index: machine.applied, term: machine.appliedTerm };
     const path = store.draftPath(entryId);

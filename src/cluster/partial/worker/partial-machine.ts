@@ -1,6 +1,5 @@
 /** Extends the state machine and its platform for partial replication. */
-import { native } from '../../../native/addon.ts';
-import type { ShardMemory } from '../../../native/addon-partial.ts';
+import { native, type ShardMemory } from '../../../native/addon.ts';
 import { type WakeUps, wakeUpSocket } from '../../../native/wake-up-socket.ts';
 import { Field } from '../../../raft/native-log.ts';
 import { type Platform, processPlatform } from '../../shard/platform.ts';

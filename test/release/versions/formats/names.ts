@@ -8,6 +8,7 @@ import { processesFolder } from '../../../../dist/cluster/sharing/presence.js';
 import { peersDigestOf } from '../../../../dist/cluster/worker/run.js';
 import { lostDirectory } from '../../../../dist/disk/lost-files.js';
 import { shardOfSlot } from '../../../../dist/engine/router.js';
+import { Topic } from '../../../../dist/native/addon.js';
 import { type Frame, FrameDecoder, FrameKind } from '../../../../dist/net/codec/frame.js';
 import { Handshake } from '../../../../dist/net/handshake.js';
 import { deriveKeys, macOf, pipeKeysOf, selectPsk } from '../../../../dist/net/secret-keys.js';
@@ -46,7 +47,6 @@ const TABLES = {
   saveRequest: [/save-frames\.ts/, itemsOf('STEPS')],
   saveReply: [/save-frames\.ts/, itemsOf('STATES')],
   outcome: [/entry-payload\.ts/, itemsOf('OUTCOME_KINDS')],
-  topic: [/addon-subscriber\.ts/, entriesOf('Topic')],
   eventSide: [/event-stream\.ts/, entriesOf('Side')],
   eventItem: [/partial\/item\.rs/, /Item::(\w+)[^=]*=> put\((\d+),/g],
   logRecord: [/disk\/block\.rs/, RUST_BYTE],
@@ -208,6 +208,7 @@ function derivedValues(): Record<string, unknown> {
 export function recordNames(): string[] {
   const computed = {
     frame: FrameKind,
+    topic: Topic,
     goodbye,
     errorReply: errorReplies(),
     archive: archiveNames(),
