@@ -98,11 +98,14 @@ function methodsOf(items, name) {
   return render(members.filter((member) => !isConstructor(member)).flat(), methodOf);
 }
 
-function classOf(items, item) {
+function classOf(items, item, base = '') {
   const methods = methodsOf(items, item.name);
   // napi has no generic classes. A class becomes one if a `ts_return_type` names the parameter `T`.
   const parameter = methods.some((line) => !isComment(line) && /\bT\b/.test(line)) ? '<T>' : '';
-  return [...commentOf(item), ...block(`export interface ${item.type}${parameter} {`, methods)];
+  return [
+    ...commentOf(item),
+    ...block(`export interface ${item.type}${parameter}${base && ` extends ${base}`} {`, methods),
+  ];
 }
 
 /** Returns the functions and constructors that are properties of the addon. */
@@ -123,7 +126,7 @@ function exportsOf(items) {
  * Returns a constant object with the numbers of a Rust enum without fields. This reads the source, because only
  * the binding may use napi.
  */
-function enumOf(path, name) {
+function enumOf(path, name, literalOf = (number) => number) {
   const source = readFileSync(join(ROOT, 'native/src', path), 'utf8');
   const pattern = new RegExp(String.raw`((?:^///.*\n)+)(?:#.*\n)*(?:pub )?enum ${name} \{\n([^]*?)^\}`, 'm');
   const [, comment, body] = pattern.exec(source) ?? [];
@@ -131,7 +134,7 @@ function enumOf(path, name) {
   const variants = [...body.matchAll(/((?:^ *\/\/\/.*\n)*)^ *(\w.*)\n/gm)].flatMap(
     ([, text, code], number) => {
       if (!/^\w+,$/.test(code)) throw new Error(`${name} must have only plain variants, not ${code}`);
-      return [...jsDocOf(text), `${code[0].toLowerCase()}${code.slice(1, -1)}: ${number},`];
+      return [...jsDocOf(text), `${code[0].toLowerCase()}${code.slice(1, -1)}: ${literalOf(number)},`];
     },
   );
   return [
@@ -147,15 +150,38 @@ function jsDocOf(rustComment) {
   return ['/**', ...lines.map((line) => ` *${line}`), ' */'];
 }
 
+/** Whether the Raft core uses an item. Its methods are the `impl` block in `binding/log/raft.rs`. */
+function isForRaft({ kind, name, def }) {
+  if (kind === 'impl') return name === 'ShardLog' && def.includes(' setConditions(');
+  return name === 'NativeEntry' || name === 'ConfigurationChange';
+}
+
+/** src/raft imports nothing, so it has a file of its own. */
+function raftFile(items) {
+  return [
+    enumOf('binding/log/fields.rs', 'Field'),
+    enumOf('binding/log/fields.rs', 'FollowerField'),
+    enumOf('log/conditions.rs', 'Condition', (number) => `1 << ${number}`),
+    enumOf('log/raft/progress.rs', 'Supply'),
+    ...ofKind(items, 'interface').map(objectOf),
+    [
+      "/** The Raft core's part of `NativeShardLog`, which describes the errors. */",
+      ...block('export interface NativeLog {', methodsOf(items, 'ShardLog')),
+    ],
+  ];
+}
+
 function addonFile(items) {
+  const baseOf = ({ name }) => (name === 'ShardLog' ? 'NativeLog' : '');
   return [
     [
       "import type { Shortage } from '../base/shortage.ts';",
+      "import type { NativeEntry, NativeLog } from '../raft/native-log.ts';",
       "import type { MaxMemoryPolicy } from './addon.ts';",
     ],
     enumOf('keyspace/changes/broker.rs', 'Topic'),
     ...ofKind(items, 'interface').map(objectOf),
-    ...ofKind(items, 'struct').map((item) => classOf(items, item)),
+    ...ofKind(items, 'struct').map((item) => classOf(items, item, baseOf(item))),
     block('export interface GeneratedExports {', exportsOf(items)),
   ];
 }
@@ -163,7 +189,10 @@ function addonFile(items) {
 const { values: flags } = parseArgs({ options: { check: { type: 'boolean' } } });
 const items = readItems();
 /** The paragraphs of each file. */
-const files = { 'src/native/addon-generated.ts': addonFile(items) };
+const files = {
+  'src/raft/native-log.ts': raftFile(items.filter(isForRaft)),
+  'src/native/addon-generated.ts': addonFile(items.filter((item) => !isForRaft(item))),
+};
 
 for (const [name, paragraphs] of Object.entries(files)) {
   const path = join(ROOT, name);

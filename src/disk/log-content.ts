@@ -9,7 +9,7 @@ import type {
   NativeWriteOptions,
 } from '../native/addon.ts';
 import { readBootId } from '../platform/system.ts';
-import { entryKindCode } from '../raft/native-log.ts';
+import { entryKindCode } from '../raft/log.ts';
 import type { Entry, EntryId, HardState } from '../raft/types.ts';
 import { isPresent } from './durable-file.ts';
 import { checkEntryVersions, type VersionRange } from './entry-version.ts';

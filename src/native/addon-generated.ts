@@ -1,6 +1,7 @@
 // Generated from native/src by `npm run addon-types`. Do not edit.
 
 import type { Shortage } from '../base/shortage.ts';
+import type { NativeEntry, NativeLog } from '../raft/native-log.ts';
 import type { MaxMemoryPolicy } from './addon.ts';
 
 /** The meaning of the name in a subscription. */
@@ -566,26 +567,6 @@ export interface NativeLogOptions {
   readonly seed: number;
 }
 
-/** A copy of an entry, with its kind as a numeric code. */
-export interface NativeEntry {
-  /** The position in the log. */
-  readonly index: number;
-  /** The term of the leader that has created it. */
-  readonly term: number;
-  /** The number of its `EntryKind`. */
-  readonly kind: number;
-  /** A payload or a configuration. */
-  readonly data: Buffer;
-}
-
-/** See `crate::log::ConfigurationChange`. */
-export interface ConfigurationChange {
-  /** The index of the new entry, or of the first removed one. */
-  readonly index: number;
-  /** Missing for a truncation. */
-  readonly data?: Buffer;
-}
-
 /** Consecutive requests of one calling thread that get no reply. */
 export interface NativeAbandoned {
   /** See `Abandoned::caller`. */
@@ -1144,83 +1125,11 @@ export interface NativeLogs {
  * An invariant violation throws the code `FAULTED`, or `LOST_STATE` if a majority has lost a committed entry (rule P4).
  * Malformed bytes of a peer throw the code `PROTOCOL`.
  */
-export interface NativeShardLog {
+export interface NativeShardLog extends NativeLog {
   /** H3: changes the source of the outcomes, as soon as that is possible. Must be called between two entries. */
   setNonHost(now: number, isNonHost: boolean): void;
   /** H3: handles the outcomes of the entry at `index`, which a leader has sent. */
   nonHostOutcomes(now: number, session: number, index: number, outcomes: Uint8Array): void;
-  setConditions(bits: number): void;
-  /** Becomes a follower that accepts `append` messages from `leader` in `term`, or from nobody if `leader` is 0. */
-  follow(term: number, leader: number): void;
-  /** Leads the current term. Nothing commits before `barrierUntil` (rule E7), or before `setMembers`. */
-  lead(barrierUntil: number): void;
-  /** For a test that acts as the disk: adds a durable entry at startup. */
-  recover(term: number, kind: number, data: Uint8Array): void;
-  /** Adds an entry of the current term, and returns its index. It does not commit within this call. */
-  append(now: number, kind: number, data: Uint8Array): number;
-  /** Whether this process leads, and may append requests of this size (rules R8 and E9). */
-  accepts(bytes: number): boolean;
-  /** Returns null unless the entry is in memory. The one that was applied last, or is being applied, always is. */
-  entry(index: number): NativeEntry | null;
-  termAt(index: number): number | null;
-  /** Returns the size of all entries after `index`. It is an estimate if that entry is only on disk (rule R11). */
-  bytesAfter(index: number): number;
-  /** Returns how far to compact the log so that the remaining entries up to `index` total at most `bytes`. */
-  lowestIndexWithin(index: number, bytes: number): number;
-  /** Returns the configurations appended since the last call. An item without `data` is a truncation (rule C1). */
-  takeConfigurations(): Array<ConfigurationChange>;
-  /**
-   * Queues the term and vote for the disk, after all existing entries and before all later ones. They are durable
-   * once `Field.finishedWrite` reaches the returned sequence number, and the log then notifies the driver.
-   */
-  storeHardState(term: number, vote: number): number;
-  /** Returns the slowest recent disk write latency, or the age of the oldest in-flight write if that is longer. */
-  writeLatencyMs(now: number): number;
-  /** P4: throws if this entry of the leader contradicts the committed part of the log. */
-  checkCommitted(index: number, term: number): void;
-  compact(index: number): void;
-  /** Restarts the log after an installed snapshot (rule S3). Keeps later entries if the one at `index` has `term`. */
-  restore(index: number, term: number): void;
-  /**
-   * Checks an `append` or `appendReply`, and changes nothing. Returns its configurations, and its entries of an
-   * unknown cluster version. Throws an error with the code `PROTOCOL` if it is malformed.
-   */
-  inspect(body: Uint8Array): Array<NativeEntry>;
-  /** Handles an `append` of the current leader, or on the leader an `appendReply` of the current term. */
-  receive(now: number, body: Uint8Array): void;
-  /** Follows the commit index and the clocks in a heartbeat of the current leader. */
-  heartbeat(now: number, commit: number, time: Uint8Array): void;
-  forgetReportedCommit(): void;
-  /** Sets the version of the command semantics to stamp on new entries (rule V1). */
-  setVersion(version: number): void;
-  /** Sets the voters and the followers of a leader. `fields` receives each `FollowerField` of each follower. */
-  setMembers(now: number, voters: ReadonlyArray<number>, outgoing: ReadonlyArray<number>, followers: ReadonlyArray<number>, fields: Float64Array): void;
-  /** F2: nothing commits until these processes have acknowledged it. */
-  setLeaseholders(leaseholders: ReadonlyArray<number>): void;
-  /** R5: returns the index that a quorum has on disk. */
-  quorumIndex(): number;
-  /**
-   * Retries a commit that was waiting for a lease to expire, and probes followers that have left entries
-   * unacknowledged for more than `timeoutMs` (rule R3).
-   */
-  tick(now: number, timeoutMs: number): void;
-  /** Returns the followers that have come to need a snapshot since the last call. */
-  takeSnapshots(): Array<number>;
-  setSupply(id: number, supply: number): void;
-  /** Notes that a caller on follower `id` is waiting for `index`, so its commit is announced without delay (rule R10). */
-  awaits(id: number, index: number): void;
-  setConnected(now: number, id: number, isConnected: boolean): void;
-  /**
-   * Records that the snapshot at `index` was sent. No other snapshot is requested before `replyingUntil`, unless the
-   * follower replies.
-   */
-  snapshotSent(now: number, id: number, index: number, replyingUntil: number): void;
-  snapshotFailed(id: number, retryAt: number): void;
-  /** The follower has all entries up to `index` on its disk. */
-  snapshotReplied(now: number, id: number, index: number): void;
-  commitAll(): void;
-  /** Puts a follower back into the probe state, starting from the end of the log. */
-  probeEnd(now: number, id: number): void;
   /** D3: continues the group clock from the newest time in storage. */
   recoverClock(now: number, stored: NativeGroupTime, isSameBoot: boolean): void;
   /** Reads the group clock of a leader, and returns a payload without requests. */

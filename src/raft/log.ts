@@ -1,6 +1,6 @@
 import { type Configuration, ConfigurationHistory, decodeConfiguration } from './configuration.ts';
 import { invariant } from './invariant.ts';
-import { entryKindCode, entryKindOf, Field, type NativeEntry, type NativeLog } from './native-log.ts';
+import { Field, type NativeEntry, type NativeLog } from './native-log.ts';
 import type { Entry, EntryId, EntryKind, LogIndex, Milliseconds, Term } from './types.ts';
 
 /**
@@ -125,4 +125,18 @@ export function entryOf({ index, term, kind: code, data }: NativeEntry): Entry {
   const kind = entryKindOf(code);
   invariant(kind !== undefined, 'the log has only known kinds of entries');
   return { index, term, kind, data };
+}
+
+/** The numeric codes of the entry kinds, as used in log files and native code. */
+const codes: { readonly [K in EntryKind]: number } = { noop: 1, normal: 2, configuration: 3 };
+const kinds = new Map((Object.entries(codes) as [EntryKind, number][]).map(([kind, code]) => [code, kind]));
+
+/** Returns the numeric code of an entry kind. */
+export function entryKindCode(kind: EntryKind): number {
+  return codes[kind];
+}
+
+/** Returns the entry kind for a numeric code, or `undefined` if the code is unknown. */
+export function entryKindOf(code: number): EntryKind | undefined {
+  return kinds.get(code);
 }

@@ -9,8 +9,7 @@ import {
 import { decodeMessage } from '../../src/net/codec/message-codec.ts';
 import type { Configuration } from '../../src/raft/configuration.ts';
 import { LIMITS, TIMERS } from '../../src/raft/limits.ts';
-import { entryOf, Log } from '../../src/raft/log.ts';
-import { entryKindCode } from '../../src/raft/native-log.ts';
+import { entryKindCode, entryOf, Log } from '../../src/raft/log.ts';
 import type { Entry, HardState } from '../../src/raft/types.ts';
 import { type FullMessage, unpackMessage } from '../support/log-messages.ts';
 

@@ -2,8 +2,7 @@
 import { ByteReader, ByteWriter } from '../../src/disk/byte-cursor.ts';
 import { memberIdBytes, writeMemberId } from '../../src/net/codec/member-id.ts';
 import { decodeMessage, encodeMessage } from '../../src/net/codec/message-codec.ts';
-import { entryOf } from '../../src/raft/log.ts';
-import { entryKindCode } from '../../src/raft/native-log.ts';
+import { entryKindCode, entryOf } from '../../src/raft/log.ts';
 import type {
   Append,
   AppendReply,

@@ -1,7 +1,7 @@
 //! Flags by which the driver (the TypeScript code that calls this library) tells the log about its own state, and
 //! subscribes to events.
 
-/// A flag set by the driver. Must be in the same order as `Condition` in `src/raft/native-log.ts`.
+/// A flag by which the driver reports its state or asks to be notified.
 #[derive(Clone, Copy, Debug)]
 pub enum Condition {
     /// The current term is not durable yet, so no `appendReply` may be sent (section 2.11).

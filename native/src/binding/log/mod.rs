@@ -2,6 +2,7 @@
 
 mod apply_thread;
 mod caller;
+mod fields;
 mod lane;
 mod loan;
 mod logs;

@@ -1,4 +1,7 @@
 //! The commands that the Raft core gives to the log of one shard. `requests.rs` has those of the shard's host.
+//!
+//! The log owns the entries, follower progress, and the durable, commit and applied indexes. The core owns term, vote,
+//! role, membership and leases, and drives the log.
 
 use super::super::runtime::guard::{Refused, finalize};
 use super::super::state_machine::FAULTED;
@@ -352,7 +355,10 @@ impl ShardLog {
             Supply::Snapshot,
             Supply::Applied,
         ];
-        self.for_follower(id, |progress, _| progress.set_supply(supplies[supply as usize]))
+        let found = supplies.into_iter().find(|&known| known as u32 == supply);
+        self.for_follower(id, |progress, _| {
+            progress.set_supply(found.expect("a known supply"))
+        })
     }
 
     /// Notes that a caller on follower `id` is waiting for `index`, so its commit is announced without delay (rule R10).

@@ -5,9 +5,10 @@
 
 use super::super::runtime::guard::{Refused, guarded};
 use super::super::state_machine::CLOSED;
+use super::fields::{publish_followers, publish_log};
 use super::loan::{Lendable, Loan};
 use super::machine::MachineRef;
-use crate::log::{Leader, Logs, Progress, ShardLog};
+use crate::log::{Logs, ShardLog};
 use napi::bindgen_prelude::Float64Array;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -111,65 +112,10 @@ impl State<'_> {
             let Some((log, view)) = self.logs.shard(shard).zip(self.views.get_mut(&shard)) else {
                 continue;
             };
-            fill(&mut view.fields, fields_of(log));
+            publish_log(&mut view.fields, log);
             if let Some((leader, array)) = log.leader.as_ref().zip(view.followers.as_mut()) {
-                fill(array, leader.followers().iter().flat_map(fields_of_follower));
+                publish_followers(array, leader);
             }
         }
     }
-}
-
-fn fill(array: &mut Float64Array, values: impl IntoIterator<Item = f64>) {
-    // SAFETY: the array belongs to this thread, whose JavaScript waits for the end of this call, and is never transferred.
-    let slots = unsafe { array.as_mut() };
-    slots
-        .iter_mut()
-        .zip(values)
-        .for_each(|(slot, value)| *slot = value);
-}
-
-/// `Field` in `src/raft/native-log.ts` has the same order.
-fn fields_of(log: &Shard) -> [f64; 26] {
-    let (entries, session, leader) = (&log.entries, &log.own.session, log.leader.as_ref());
-    let term = |index| entries.term(index).unwrap_or(0) as f64;
-    let of_leader = |value: fn(&Leader) -> f64| leader.map_or(0.0, value);
-    [
-        entries.base().index as f64,
-        entries.base().term as f64,
-        entries.last_index() as f64,
-        term(entries.last_index()),
-        entries.durable() as f64,
-        entries.commit() as f64,
-        term(entries.commit()),
-        entries.applied() as f64,
-        term(entries.applied()),
-        entries.uncommitted_bytes() as f64,
-        log.storing.finished as f64,
-        entries.configuration_changes.len() as f64,
-        log.follower.matched as f64,
-        log.heard.count as f64,
-        log.heard.at,
-        log.heard.sent_at,
-        log.heard.commit as f64,
-        of_leader(|leader| leader.committed_at),
-        of_leader(|leader| leader.snapshots.len() as f64),
-        log.proposing.durations.len() as f64,
-        log.applying.executing().map_or(-1.0, |session| session as f64),
-        log.applying.is_paused().into(),
-        session.pending() as f64,
-        session.deadline(),
-        session.abandoned.len() as f64,
-        log.has_new_requests.into(),
-    ]
-}
-
-/// `FollowerField` in `src/raft/native-log.ts` has the same order.
-fn fields_of_follower(progress: &Progress) -> [f64; 5] {
-    [
-        progress.matched as f64,
-        (progress.state as u8).into(),
-        progress.has_lost_state.into(),
-        progress.acked_at,
-        progress.replies as f64,
-    ]
 }

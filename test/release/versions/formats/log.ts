@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LogContent } from '../../../../src/disk/log-content.ts';
 import { LogFile } from '../../../../src/disk/log-file.ts';
-import { entryKindOf } from '../../../../src/raft/native-log.ts';
+import { entryKindOf } from '../../../../src/raft/log.ts';
 import type { SteppedDisk } from '../../../disk/stepped-disk.ts';
 
 export const LOG_OPTIONS = { shard: 0, clusterId: 'c1'.repeat(16), segmentBytes: 4_000, pageBytes: 200 };
