@@ -2,8 +2,10 @@
 // with little optimization: use it for tests, not benchmarks. `--dist` is the slowest build, for release
 // packages. Other arguments go to `napi build`, such as
 // `--target aarch64-unknown-linux-gnu --use-napi-cross`.
+//
+// The addons that users get, from `--dist` or an install from git, are built without the simulator's parts.
 import { spawnSync } from 'node:child_process';
-import { resolve } from 'node:path';
+import { resolve, sep } from 'node:path';
 
 if (spawnSync('cargo', ['--version'], { stdio: 'ignore' }).status !== 0) {
   console.error(
@@ -14,11 +16,14 @@ if (spawnSync('cargo', ['--version'], { stdio: 'ignore' }).status !== 0) {
 
 const PROFILES = { '--dev': [], '--dist': ['--profile', 'dist'] };
 const args = process.argv.slice(2);
+// npm builds a dependency from git in a clone inside its cache.
+const isForUsers = args.includes('--dist') || import.meta.dirname.split(sep).includes('_cacache');
 const flags = [
   'build',
   '--platform',
   ...(PROFILES[args.find((arg) => arg in PROFILES)] ?? ['--release']),
   ...args.filter((arg) => !(arg in PROFILES)),
+  ...(isForUsers ? ['--no-default-features'] : []),
   '--features',
   'node',
   '--manifest-path',

@@ -102,7 +102,7 @@ function cargoArguments({ group, target, prepare }, source) {
   const flags = prepare(target, source);
   return [
     ...['--manifest-path', 'native/Cargo.toml', '--target', target, '--target-dir', targetFolder],
-    ...['--features', features, '-Zbuild-std=std,panic_unwind'],
+    ...['--no-default-features', '--features', features, '-Zbuild-std=std,panic_unwind'],
     ...['--config', `target.${target}.rustflags=${JSON.stringify(flags)}`],
   ];
 }

@@ -7,10 +7,13 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join, posix, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 
 const ROOT = resolve(import.meta.dirname, '..');
+const RAFT_FILE = 'src/raft/native-log.ts';
+const ADDON_FILE = 'src/native/addon-generated.ts';
+const SIMULATOR_FILE = 'test/support/addon-simulator.ts';
 const COMMAND = 'npm run addon-types';
 const HEADER = `// Generated from native/src by \`${COMMAND}\`. Do not edit.`;
 
@@ -71,7 +74,7 @@ function methodOf(code) {
 
 const render = (lines, renderCode) =>
   lines.map((line) => (isComment(line) ? commentLine(line) : renderCode(line)));
-const block = (start, lines, end = '}') => [start, ...lines.map((line) => line && `  ${line}`), end];
+const block = (start, lines, end = '}') => [start, ...lines.map((line) => `  ${line}`), end];
 
 /** Splits the lines of an `impl` block into its members, each with its comment. */
 function membersOf({ lines }) {
@@ -186,12 +189,31 @@ function addonFile(items) {
   ];
 }
 
+/** Adds the items that only the feature `simulator` has to the types of the product. src/ is built without this file. */
+function simulatorFile(product, all) {
+  const keyOf = ({ kind, name, lines }) => [kind, name, ...lines].join();
+  const shipped = new Set(product.map(keyOf));
+  const items = all.filter((item) => !shipped.has(keyOf(item)));
+  const classes = new Map(ofKind(items, 'impl').map(({ name, type }) => [name, type]));
+  const additions = [
+    ...ofKind(items, 'interface').map(objectOf),
+    ...[...classes].map(([name, type]) => block(`export interface ${type} {`, methodsOf(items, name))),
+    block('export interface GeneratedExports {', exportsOf(items)),
+  ];
+  const specifierOf = (path) => posix.relative(posix.dirname(SIMULATOR_FILE), path);
+  return [
+    [`import type { NativeEntry } from '${specifierOf(RAFT_FILE)}';`],
+    block(`declare module '${specifierOf(ADDON_FILE)}' {`, additions.flat()),
+  ];
+}
+
 const { values: flags } = parseArgs({ options: { check: { type: 'boolean' } } });
-const items = readItems();
+const items = readItems('--no-default-features');
 /** The paragraphs of each file. */
 const files = {
-  'src/raft/native-log.ts': raftFile(items.filter(isForRaft)),
-  'src/native/addon-generated.ts': addonFile(items.filter((item) => !isForRaft(item))),
+  [RAFT_FILE]: raftFile(items.filter(isForRaft)),
+  [ADDON_FILE]: addonFile(items.filter((item) => !isForRaft(item))),
+  [SIMULATOR_FILE]: simulatorFile(items, readItems()),
 };
 
 for (const [name, paragraphs] of Object.entries(files)) {

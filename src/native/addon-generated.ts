@@ -233,11 +233,6 @@ export interface LogSalvage {
   readonly missingBytes: number;
 }
 
-export interface TakenRecord {
-  readonly hardState?: LogHardState;
-  readonly entry?: NativeEntry;
-}
-
 /** `Event` describes each kind. */
 export interface NativeDiskEvent {
   readonly event: 'opened' | 'finished' | 'failed' | 'closed' | 'shortage' | 'crashed';
@@ -531,11 +526,6 @@ export interface LogIncident {
   readonly text: string;
 }
 
-export interface WokenThreads {
-  readonly disk: boolean;
-  readonly worker: boolean;
-}
-
 /** What does not change while a shard is open. `Limits` in `src/raft/types.ts` describes the limits. */
 export interface NativeLogOptions {
   readonly shard: number;
@@ -620,7 +610,7 @@ export interface ShardMemory {
   readonly usedBytes: number;
   /** The part of `maxMemory` for this shard. */
   readonly budgetBytes: number;
-  /** The limit of a process. */
+  /** The limit of a whole process in bytes. */
   readonly maxMemory: number;
   /** The name of the policy. */
   readonly policy: MaxMemoryPolicy;
@@ -777,13 +767,9 @@ export interface NativeLogQueue {
   /** Returns the size of the records that are not finished. */
   queuedBytes(): number;
   isFull(): boolean;
-  /** For a test that acts as the disk: removes the queued records. */
-  takeRecords(): Array<TakenRecord>;
-  /** For such a test: the requests up to this number are finished. */
-  finish(number: number): void;
 }
 
-/** The writer of the logs of one store. See `Writer`. */
+/** The writer of the logs of one store. See `crate::disk::Writer`. */
 export interface NativeDisk {
   /** Returns a descriptor that becomes readable when there are events. Throws `IO`. */
   listen(): number;
@@ -794,29 +780,8 @@ export interface NativeDisk {
   takeSyncDurations(): Array<number>;
   /** Makes writes fail during a shortage, instead of waiting. */
   stopWaiting(): void;
-  /**
-   * Closes the remaining logs without their queued requests, and blocks until the thread has exited. Without a
-   * thread, it drops them like a crash.
-   */
+  /** Closes the remaining logs without their queued requests, and blocks until the thread has exited. */
   close(): void;
-  /** Without a thread: reads the entries that the logs have asked for. Returns false if no read has finished. */
-  read(): boolean;
-  /** Without a thread: makes one write in each log with requests. Returns false if there was nothing to do. */
-  write(device: TestDevice, nowMs: number): boolean;
-  /** Without a thread: syncs and acknowledges these writes. */
-  settle(device: TestDevice): void;
-  /**
-   * Without a thread: returns the ids of the background syncs and removals that begin now. Not between `write` and
-   * `settle`.
-   */
-  startTasks(device: TestDevice): Array<number>;
-  /** Without a thread: runs one of these tasks. The next `write` sees its result. */
-  runTask(task: number, device: TestDevice): void;
-  /**
-   * Without a thread: schedules the work that is due every `tickMs`, and lets the next `write` retry after a
-   * shortage.
-   */
-  tick(): void;
 }
 
 /** A job. It is cancelled with garbage collection, or with the thread that started it. */
@@ -1033,10 +998,8 @@ export interface NativeLogCaller {
   close(): void;
 }
 
-/** A connection that can become a lane. */
+/** A connection that can become a lane (rule G13). */
 export interface NativeLaneSocket {
-  /** For a simulated socket: returns whether it would have woken the disk thread since the last call. */
-  takeEvent(): boolean;
   /** Closes the connection, unless it has become a lane. */
   close(): void;
 }
@@ -1068,16 +1031,6 @@ export interface NativeLogs {
   driverWork(): string | null;
   /** Returns the incidents since the last call. Each shard keeps the last 32, and so do the lanes. */
   takeIncidents(): Array<LogIncident>;
-  /** For the simulator: whether wake-ups go to the disk thread. False once a borrower has handed the logs back. */
-  isLent(): boolean;
-  /** For the simulator: does what the disk thread does between two rounds. Returns when that thread wakes by itself. */
-  stepDiskThread(now: number, wallMs: number, hasLaneEvent: boolean): number;
-  /** For the simulator: the apply thread of `shard` ends its entry, and runs what a loan has queued behind it. */
-  stepApplyThread(now: number, wallMs: number, shard: number): void;
-  /** For the simulator: returns the threads that the loan has woken since the last call. */
-  takeWakeUps(): WokenThreads;
-  /** For the simulator: while set, calls leave the logs lent. Setting it refreshes the fields. */
-  setPeeking(isPeeking: boolean): void;
   /** Returns a descriptor that becomes readable when the worker has to advance the logs. Throws `IO`. */
   listen(): number;
   /**
@@ -1166,8 +1119,6 @@ export interface NativeShardLog extends NativeLog {
   setWriteRate(bytesPerMs: number): void;
   /** Returns the milliseconds from the proposal to the commit of each entry since the last call. */
   takeDurations(): Array<number>;
-  /** For the simulator: the next entry with requests evicts this key. */
-  evictNext(key: string): void;
   /** Takes over those entries on disk that continue this empty log. */
   recoverStored(stored: NativeLogEntries): void;
   /**
@@ -1177,8 +1128,6 @@ export interface NativeShardLog extends NativeLog {
   storeApplied(after: number, stored: NativeLogEntries, queue: NativeLogQueue): void;
   /** Returns the header of the newest payload, which is empty if the log has none. */
   newestHeader(): Buffer;
-  /** Returns the size of the entries in memory. */
-  memoryBytes(): number;
   /**
    * Copies the entries after `after` up to `until` for the archive, and ends early with the entry that reaches
    * `bytesMax`. Returns null if the range is empty, or if a part of it is not in memory.
@@ -1207,7 +1156,7 @@ export interface NativeLogRead {
 
 /** Both sides of one shard on its worker. */
 export interface NativeForwarding {
-  /** The id that the wake-up socket reports. */
+  /** The id that the wake-up socket reports when there are new requests, or events that no entry has caused. */
   readonly id: number;
   /** Stops the events of this process's own keyspace. Must be called between two entries. */
   becomeNonHost(): void;
@@ -1359,11 +1308,8 @@ export interface GeneratedExports {
   browseKeys(id: number, cursor: number, query: KeyQuery): KeyBatch;
   /** Returns `null` if the shard does not have the key. */
   browseValue(id: number, database: number, key: Buffer, window: ValueWindow): ValuePart | null;
-  /**
-   * Opens a commit page in which all keys are dirty up to `commit`. Without `isShared`, only this process can attach.
-   * Throws `IO`. See `PageView::open`.
-   */
-  machineOpenPage(id: number, name: string, commit: number, isShared: boolean): void;
+  /** Opens a commit page in which all keys are dirty up to `commit`. Throws `IO`. See `PageView::open`. */
+  machineOpenPage(id: number, name: string, commit: number): void;
   /** On the voter, sets until when the page serves reads, in milliseconds of the lease clock. 0 stops them. */
   machineRenewPage(id: number, untilMs: number): void;
   /** Closes the page on the voter, and detaches from it on a standby. */
@@ -1372,8 +1318,6 @@ export interface GeneratedExports {
   machineHasOpenPage(id: number): boolean;
   /** Returns the newest index that the voter has marked in the page, or null without an open page. */
   machineNewestInPage(id: number): number | null;
-  /** For the simulator: replaces the lease clock by which reads and intents are judged, until the next call. */
-  machineSimulateClock(id: number, nowMs: number): void;
   /** Returns the pages that these state machines have opened. */
   commitPagesOf(ids: ReadonlyArray<number>): NativeCommitPages;
   /** Connects to the socket at `path`, without blocking. Throws `IO`. */
@@ -1403,16 +1347,17 @@ export interface GeneratedExports {
   logReadSalvage(location: NativeLogLocation, snapshot: LogEntryId, closedAt?: LogPosition | undefined | null): LogSalvage | null;
   /** Replaces a log by the result of `logReadSalvage` in one durable step, and frees those entries. */
   logWriteSalvage(location: NativeLogLocation, salvaged: NativeLogEntries): void;
-  /** Returns a queue without a disk, for tests. */
-  logQueueOpen(): NativeLogQueue;
   /**
-   * Starts a disk thread for the store that has `machine` as its first shard. Every `tickMs`, it syncs all logs and
-   * checks their directories. Without `tickMs` there is no thread, and the simulator calls each step. Throws `IO`.
+   * Starts a disk thread for the store that has `machine` as its first shard. Every `tickMs`, it syncs all logs and checks
+   * their directories. Throws `IO`.
    */
-  diskOpen(machine?: number | undefined | null, tickMs?: number | undefined | null): NativeDisk;
+  diskOpen(machine: number | undefined | null, tickMs: number): NativeDisk;
   /** The clock of leases, in milliseconds with a fraction. */
   boottimeMs(): number;
-  /** A clock that stops while the system is suspended, in milliseconds with a fraction. */
+  /**
+   * A clock that stops while the system is suspended, in milliseconds with a fraction. The clocks of Node.js stop only on
+   * Linux.
+   */
   awakeMs(): number;
   /** The wall clock, in Unix milliseconds with a fraction. */
   wallMs(): number;
@@ -1475,13 +1420,8 @@ export interface GeneratedExports {
   logCallerOpen(machines: ReadonlyArray<number>, caller: number): NativeLogCaller;
   /** Returns a second descriptor for a connected Unix domain socket. Only Linux has lanes. Throws `IO`. */
   laneSocketOf(descriptor: number): NativeLaneSocket;
-  /** For the simulator: returns both ends of a connection that buffers `capacity` bytes in each direction. */
-  laneSocketsSimulated(capacity: number): [NativeLaneSocket, NativeLaneSocket];
-  /**
-   * Creates the logs of the store that has `machine` as its first shard. With `isStepped`, they leave each entry to the
-   * driver and read no real time, as a simulation needs.
-   */
-  logsOpen(machine: number | undefined | null, isStepped: boolean): NativeLogs;
+  /** Creates the logs of the store that has `machine` as its first shard. */
+  logsOpen(machine?: number | undefined | null): NativeLogs;
   /** Evicts keys if the memory limit is exceeded. With a log it does nothing, because the leader evicts. */
   evictIfNeeded(id: number): void;
   /** Suspends the leader's evictions for a few log entries, or resumes them. See `Keyspace::postpone_eviction`. */
@@ -1541,12 +1481,18 @@ export interface GeneratedExports {
   splitScanCursor(cursor: Uint8Array): ScanPosition | null;
   /** The reverse of `splitScanCursor`. */
   joinScanCursor(position: ScanPosition): string;
-  /** Whether the other side has closed its end of a connected socket. Returns false if the descriptor is invalid. */
+  /**
+   * Whether the other side has closed its end of a connected socket, even if the event loop has not noticed it yet.
+   * Returns false if the descriptor is invalid.
+   */
   isDisconnected(descriptor: number): boolean;
-  /** Returns the number of file descriptors that this process may have, or infinity if the system does not report it. */
+  /**
+   * Returns the number of file descriptors that this process may have at present (`ulimit -n`), or infinity if the system
+   * does not report it.
+   */
   descriptorLimit(): number;
   /**
-   * Returns the reason and the object of a denial, or `None` if the request is allowed. `permissions` are encoded. For
+   * Returns the reason and the object of a denial, or null if the request is allowed. `permissions` are encoded. For
    * `lookup`, the object is the option of `SORT` that could read any key.
    */
   denialOf(permissions: Buffer, argv: ReadonlyArray<Buffer>): [reason: 'command' | 'key' | 'channel' | 'lookup', object: string] | null;
@@ -1554,8 +1500,6 @@ export interface GeneratedExports {
   machineSetReadLease(id: number, untilMs: number): void;
   /** Marks all keys dirty up to `index`, and forgets the dirty keys of later entries. */
   machineRestartDirtyKeys(id: number, index: number): void;
-  /** Marks the keys that the entry at `index` can change. */
-  machineMarkDirty(id: number, index: number, payload: Uint8Array): void;
   /** Whether a read has needed a read lease since the last call. */
   machineTakeDemand(id: number): boolean;
   /** Returns the number of linearizable reads since the state machine was created. */
@@ -1617,11 +1561,6 @@ export interface GeneratedExports {
   machineSetReady(id: number, ready: boolean): void;
   /** Returns the digest of the last applied comparison (rule D6), as 16 hexadecimal digits. */
   machineComparedDigest(id: number): string;
-  /**
-   * Returns the digest of a part of the keyspace, as 32 hexadecimal digits. Must be called between two
-   * entries.
-   */
-  machineDigestSlice(id: number, slice: number): string;
   /** Creates a subscriber for the store with these keyspaces. It wakes this thread through `socket`. Throws `CLOSED`. */
   subscriberOpen(ids: ReadonlyArray<number>, socket: number): NativeSubscriber;
   /** Returns the number of names with a subscriber on any peer. See `Broker::name_count`. */
@@ -1633,9 +1572,9 @@ export interface GeneratedExports {
   /** Whether a feed has ever read the changes of this keyspace. */
   hasChangeReaders(id: number): boolean;
   /**
-   * Replaces the wall clock of a keyspace. `ms` is the Unix time of a frozen clock, or else the lead over the wall clock.
-   * A timer calls this function, so it does not throw: the next command reports a faulted keyspace. Removes the expired
-   * keys.
+   * Replaces the wall clock of a keyspace without a log, and removes its expired keys. `ms` is the Unix time of a frozen
+   * clock, or else the lead over the wall clock. A timer calls this function, so it does not throw: it ignores a closed
+   * keyspace, and the next command reports a faulted one.
    */
   setTestTime(id: number, ms: number, isFrozen: boolean): void;
   /** The time that `setTestTime` has selected, in whole Unix milliseconds. `null` if it was never called. */

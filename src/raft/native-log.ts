@@ -136,8 +136,6 @@ export interface NativeLog {
   follow(term: number, leader: number): void;
   /** Leads the current term. Nothing commits before `barrierUntil` (rule E7), or before `setMembers`. */
   lead(barrierUntil: number): void;
-  /** For a test that acts as the disk: adds a durable entry at startup. */
-  recover(term: number, kind: number, data: Uint8Array): void;
   /** Adds an entry of the current term, and returns its index. It does not commit within this call. */
   append(now: number, kind: number, data: Uint8Array): number;
   /** Whether this process leads, and may append requests of this size (rules R8 and E9). */

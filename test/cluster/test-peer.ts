@@ -174,7 +174,7 @@ export class TestPeer {
         ...processPlatform,
         clock: this.clock,
         lendsLogs: false,
-        logs: (machine) => native.logsOpen(machine, true),
+        logs: (machine) => native.steppedLogsOpen(machine),
         machine: (id) => (id === this.machine.id ? this.machine : new SteppedMachine(id)),
         ...options.platform,
       },

@@ -26,7 +26,7 @@ export class SteppedDisk extends DiskThread {
   beginSync = () => this.sync;
   readonly tasks: (() => void)[] = [];
   readonly shortages: (Shortage | undefined)[];
-  readonly #disk = native.diskOpen(undefined, undefined);
+  readonly #disk = native.steppedDiskOpen();
 
   constructor(options: DiskThreadOptions = {}) {
     const shortages: (Shortage | undefined)[] = [];

@@ -12,7 +12,7 @@ const EMPTY = Buffer.alloc(0);
 /** Returns a standby with three uncommitted entries, of which one fits its limit. It applies entries within a step. */
 function standby() {
   const machine = native.machineCreate();
-  const logs = native.logsOpen(machine, false);
+  const logs = native.logsOpen(machine);
   onTestFinished(() => {
     logs.close();
     native.machineClose(machine);

@@ -10,6 +10,7 @@ import { decodeMessage } from '../../src/net/codec/message-codec.ts';
 import type { Configuration } from '../../src/raft/configuration.ts';
 import { LIMITS, TIMERS } from '../../src/raft/limits.ts';
 import { entryKindCode, entryOf, Log } from '../../src/raft/log.ts';
+import { Field } from '../../src/raft/native-log.ts';
 import type { Entry, HardState } from '../../src/raft/types.ts';
 import { type FullMessage, unpackMessage } from '../support/log-messages.ts';
 
@@ -44,7 +45,7 @@ export function steppedLog(
   entries: readonly Entry[] = [],
   queue = native.logQueueOpen(),
 ): SteppedLog {
-  const logs = native.logsOpen(undefined, true);
+  const logs = native.steppedLogsOpen();
   const log = new Log((fields) => logs.open({ ...DEFAULTS, ...options }, fields, queue), configuration);
   for (const { term, kind, data } of entries) log.native.recover(term, entryKindCode(kind), data);
   return { logs, queue, log };
@@ -73,6 +74,8 @@ export function takeWrite(queue: NativeLogQueue): Write | undefined {
 /** Decodes the body of a `message` frame. Native code first checks the fields that belong to it, as in production. */
 export function decodeChecked(body: Uint8Array): FullMessage {
   const message = decodeMessage(body);
-  if ('body' in message) parsing(() => steppedLog().log.native.inspect(body));
+  // The release workflow runs this with the published addon, which has no stepped logs.
+  const open = () => native.logsOpen().open(DEFAULTS, new Float64Array(Object.keys(Field).length));
+  if ('body' in message) parsing(() => open().inspect(body));
   return unpackMessage(message);
 }

@@ -51,6 +51,18 @@ test('the package has each file that its manifest or its console names', () => {
   expect(named.filter((path) => !existsSync(join(installed, path)))).toEqual([]);
 });
 
+test('the addon has no parts of the simulator', async () => {
+  const [name = ''] = readdirSync(join(installed, 'build'));
+  const names = await run(
+    join(installed, 'build'),
+    process.execPath,
+    '-p',
+    `Object.keys(require('./${name}')).join()`,
+  );
+  expect(names).toContain('logsOpen');
+  expect(names).not.toContain('steppedLogsOpen');
+});
+
 test('the package has no sources, tests or other builds', () => {
   const shipped = ['CHANGELOG.md', 'LICENSE', 'README.md', 'build', 'dist', 'docs', 'package.json'];
   expect(readdirSync(installed).sort()).toEqual(shipped);

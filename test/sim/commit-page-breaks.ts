@@ -72,8 +72,7 @@ export const COMMIT_PAGE_DEFECTS = {
   'page-without-bound': {
     text: 'F9: a new page does not mark all keys up to the commit index',
     symptom: STALE_READ,
-    install: () =>
-      replace(native, 'machineOpenPage', (open) => (id, name, _, isShared) => open(id, name, 0, isShared)),
+    install: () => replace(native, 'machineOpenPrivatePage', (open) => (id, name) => open(id, name, 0)),
     scenario: SCENARIOS.writeBeforePage,
   },
   'page-survives-driver': {

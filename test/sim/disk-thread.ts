@@ -137,7 +137,7 @@ export class VirtualDiskThread extends DiskThread {
   written(_log: WatchedLog): void {}
 
   protected override start(): Running {
-    const disk = native.diskOpen(this.options.keyspace, undefined);
+    const disk = native.steppedDiskOpen(this.options.keyspace);
     this.#native = disk;
     this.#scheduleTick(disk);
     this.process.borrowers?.wakeDisk();

@@ -104,7 +104,7 @@ export class VirtualPlatform {
       raft: { rules: world.rules, limits: world.swarm.limits },
       lendsLogs: process.borrowers?.lends ?? false,
       logs: (machine) => {
-        const logs = native.logsOpen(machine, true);
+        const logs = native.steppedLogsOpen(machine);
         process.borrowers?.watch(logs);
         return logs;
       },

@@ -160,7 +160,7 @@ export class VirtualStateMachine extends PartialModeMachine {
   }
 
   override openPage(name: string, commit: LogIndex): void {
-    native.machineOpenPage(this.id, name, commit, false);
+    native.machineOpenPrivatePage(this.id, name, commit);
     this.page = this.#options.onPage(name);
   }
 

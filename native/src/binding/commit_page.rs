@@ -20,15 +20,15 @@ fn machine_ns() -> io::Result<u64> {
     Ok(boottime_ns().saturating_add_signed(-boottime_offset_ns()?))
 }
 
-/// Opens a commit page in which all keys are dirty up to `commit`. Without `is_shared`, only this process can attach.
-/// Throws `IO`. See [`PageView::open`].
+/// Opens a commit page in which all keys are dirty up to `commit`. Throws `IO`. See [`PageView::open`].
 #[napi(catch_unwind)]
-pub fn machine_open_page(id: u32, name: String, commit: f64, is_shared: bool) -> Result<(), Refused> {
-    let memory = match is_shared {
-        true => PageMemory::shared(SharedMemory::create(PageMemory::BYTES).map_err(refused)?),
-        false => PageMemory::on_heap(),
-    };
-    let view = PageView::open(memory, &name, commit as u64).map_err(refused)?;
+pub fn machine_open_page(id: u32, name: String, commit: f64) -> Result<(), Refused> {
+    let memory = SharedMemory::create(PageMemory::BYTES).map_err(refused)?;
+    open_page(id, PageMemory::shared(memory), &name, commit)
+}
+
+pub(super) fn open_page(id: u32, memory: PageMemory, name: &str, commit: f64) -> Result<(), Refused> {
+    let view = PageView::open(memory, name, commit as u64).map_err(refused)?;
     registered(id)?.machine.set_page(Some(view));
     Ok(())
 }
@@ -60,14 +60,6 @@ pub fn machine_has_open_page(id: u32) -> Result<bool, Refused> {
 pub fn machine_newest_in_page(id: u32) -> Result<Option<f64>, Refused> {
     let newest = registered(id)?.machine.page().and_then(|page| page.newest());
     Ok(newest.map(|index| index as f64))
-}
-
-/// For the simulator: replaces the lease clock by which reads and intents are judged, until the next call.
-#[napi(catch_unwind)]
-pub fn machine_simulate_clock(id: u32, now_ms: f64) -> Result<(), Refused> {
-    let now_ns = (now_ms * NS_PER_MS) as u64;
-    registered(id)?.machine.simulate_clock(now_ns);
-    Ok(())
 }
 
 finalize!(CommitPages, PageRequest);

@@ -278,7 +278,8 @@ pub fn boottime_ms() -> f64 {
     clock::boottime_ms()
 }
 
-/// A clock that stops while the system is suspended, in milliseconds with a fraction.
+/// A clock that stops while the system is suspended, in milliseconds with a fraction. The clocks of Node.js stop only on
+/// Linux.
 #[napi(js_name = "awakeMs", catch_unwind)]
 pub fn awake_ms() -> f64 {
     clock::awake_ns() as f64 / 1e6

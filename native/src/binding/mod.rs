@@ -26,6 +26,8 @@ mod peer_socket;
 mod permissions;
 mod read_lease;
 mod runtime;
+#[cfg(feature = "simulator")]
+mod simulator;
 mod state_machine;
 mod subscriber;
 mod test_time;

@@ -6,7 +6,7 @@ use crate::version::LOCAL;
 use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
 
-/// Returns the reason and the object of a denial, or `None` if the request is allowed. `permissions` are encoded. For
+/// Returns the reason and the object of a denial, or null if the request is allowed. `permissions` are encoded. For
 /// `lookup`, the object is the option of `SORT` that could read any key.
 #[napi(
     catch_unwind,

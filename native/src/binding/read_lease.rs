@@ -4,8 +4,6 @@
 use super::runtime::guard::Refused;
 use super::state_machine::{NS_PER_MS, registered};
 use crate::keyspace::ReadProof;
-use crate::state_machine::mark_entry;
-use napi::bindgen_prelude::Uint8Array;
 use napi_derive::napi;
 
 /// Sets the end of the read lease in milliseconds of the lease clock, 0 for none. All threads see it at once.
@@ -20,19 +18,6 @@ pub fn machine_set_read_lease(id: u32, until_ms: f64) -> Result<(), Refused> {
 #[napi(catch_unwind)]
 pub fn machine_restart_dirty_keys(id: u32, index: f64) -> Result<(), Refused> {
     registered(id)?.machine.dirty_keys().restart(index as u64);
-    Ok(())
-}
-
-/// Marks the keys that the entry at `index` can change.
-#[napi(catch_unwind)]
-pub fn machine_mark_dirty(id: u32, index: f64, payload: Uint8Array) -> Result<(), Refused> {
-    let shard = registered(id)?;
-    mark_entry(
-        &shard.keyspace,
-        shard.machine.dirty_keys(),
-        index as u64,
-        &payload,
-    );
     Ok(())
 }
 

@@ -536,11 +536,3 @@ pub fn machine_set_ready(id: u32, ready: bool) -> Result<(), Refused> {
 pub fn machine_compared_digest(id: u32) -> Result<String, Refused> {
     with_machine(id, |machine| format!("{:016x}", machine.compared_digest()))
 }
-
-/// Returns the digest of a part of the keyspace, as 32 hexadecimal digits. Must be called between two
-/// entries.
-#[napi(catch_unwind)]
-pub fn machine_digest_slice(id: u32, slice: u32) -> Result<String, Refused> {
-    let digest = with_machine(id, |machine| machine.digest_slice(slice as usize))?;
-    Ok(format!("{digest:032x}"))
-}

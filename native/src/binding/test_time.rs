@@ -7,9 +7,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// The range of a JavaScript `Date` in milliseconds, on both sides of 1970.
 const DATE_MS_MAX: f64 = 8.64e15;
 
-/// Replaces the wall clock of a keyspace. `ms` is the Unix time of a frozen clock, or else the lead over the wall clock.
-/// A timer calls this function, so it does not throw: the next command reports a faulted keyspace. Removes the expired
-/// keys.
+/// Replaces the wall clock of a keyspace without a log, and removes its expired keys. `ms` is the Unix time of a frozen
+/// clock, or else the lead over the wall clock. A timer calls this function, so it does not throw: it ignores a closed
+/// keyspace, and the next command reports a faulted one.
 #[napi(catch_unwind)]
 pub fn set_test_time(id: u32, ms: f64, is_frozen: bool) {
     let Some(registered) = registry::in_use(id) else {

@@ -45,6 +45,7 @@ pub struct MachineState {
     /// Spares all other processes the lock of `page`.
     has_page: AtomicBool,
     /// Replaces the lease clock, unless it is 0.
+    #[cfg(feature = "simulator")]
     simulated_ns: AtomicU64,
     /// The number of reads that are queued or running on the reader thread.
     deferred_reads: AtomicU64,
@@ -79,13 +80,15 @@ impl MachineState {
     /// The time by which reads judge leases, the commit page and intents.
     #[inline]
     pub fn now_ns(&self) -> u64 {
-        match self.simulated_ns.load(Ordering::Relaxed) {
-            0 => boottime_ns(),
-            now_ns => now_ns,
+        #[cfg(feature = "simulator")]
+        if let now_ns @ 1.. = self.simulated_ns.load(Ordering::Relaxed) {
+            return now_ns;
         }
+        boottime_ns()
     }
 
     /// For the simulator: stops [`MachineState::now_ns`] at this time.
+    #[cfg(feature = "simulator")]
     pub fn simulate_clock(&self, now_ns: u64) {
         self.simulated_ns.store(now_ns, Ordering::Relaxed);
     }

@@ -2,7 +2,7 @@
 
 use super::entry_payload::{Cursor, MalformedPayload};
 use super::{StateMachine, Thread};
-use crate::keyspace::{ComparisonCursor, SEGMENTS};
+use crate::keyspace::ComparisonCursor;
 
 /// The result of the last comparison.
 #[derive(Debug, Default)]
@@ -33,14 +33,6 @@ impl StateMachine {
     /// The digest of the last applied comparison.
     pub fn compared_digest(&self) -> u64 {
         self.comparison.digest
-    }
-
-    /// The digest of one of 64 slices of the keyspace, which the simulator compares after each entry.
-    pub fn digest_slice(&self, slice: usize) -> u128 {
-        const SLICES: usize = 64;
-        let segments = SEGMENTS / SLICES;
-        let first = slice % SLICES * segments;
-        self.registered.keyspace.digest_of(first..first + segments)
     }
 
     /// Computes the digest of the next part of the keys. Returns false if `thread` has to leave that to the other one.

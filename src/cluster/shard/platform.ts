@@ -127,7 +127,7 @@ export const processPlatform: Platform = {
   lendsLogs: true,
   openArchive,
   directoryIdOf: directoryId,
-  logs: (keyspace) => native.logsOpen(keyspace, false),
+  logs: (keyspace) => native.logsOpen(keyspace),
   disk: (options) => new DiskThread(options),
   machine: (keyspace) => new StateMachine(keyspace),
 };

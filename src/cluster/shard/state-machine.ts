@@ -203,7 +203,7 @@ export class StateMachine {
 
   /** Opens a commit page in which all keys are dirty up to `commit` (rule F9). Throws `IO` if the system refuses. */
   openPage(name: string, commit: LogIndex): void {
-    native.machineOpenPage(this.id, name, commit, true);
+    native.machineOpenPage(this.id, name, commit);
   }
 
   /** Publishes until when the commit page serves reads, or 0. Does nothing on a standby. */

@@ -12,7 +12,7 @@ test('busy logs yield, and only briefly delay the work that follows the requests
     return Number.NEGATIVE_INFINITY;
   };
   const logDriver = new LogDriver({
-    logs: Object.defineProperty(native.logsOpen(undefined, false), 'advance', { value: advance }),
+    logs: Object.defineProperty(native.logsOpen(), 'advance', { value: advance }),
     clock: { ...processClock, now: () => nowMs, defer: (work) => void turns.push(work) },
     network: { isUp: () => true, hasCapacity: () => true, sendFrames: () => true },
     alarm: { atMs: 0, set: () => {}, maintainAfterTraffic: () => {} },

@@ -5,13 +5,12 @@ import { open } from 'holdfast';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { migrateSegments } from '../../../dist/disk/migration.js';
 import { FrameKind } from '../../../dist/net/codec/frame.js';
-import { SteppedDisk } from '../../disk/stepped-disk.ts';
 import { temporaryDirectory } from '../../support/cluster.ts';
 import { ROOT } from '../../support/markdown.ts';
 import { meaningOf } from './formats/frames.ts';
 import { JSON_FORMATS, OTHER_PARSERS, rejectedFields, STRING_FIELDS } from './formats/json.ts';
 import { breakingChanges } from './formats/json-types.ts';
-import { LOG_OPTIONS, readFromCheckpoint, readLog, recordTypesIn } from './formats/log.ts';
+import { readFromCheckpoint, readLog, recordTypesIn } from './formats/log.ts';
 import { SOURCES, tableOf } from './formats/names.ts';
 import {
   bytesOf,
@@ -98,7 +97,7 @@ describe.each([CURRENT, ...Object.keys(releases)])('what %s stores', (name) => {
     using dir = unpack(recording, 'log');
     migrateSegments(dir.path);
     expect(readLog(dir.path)).toEqual(log);
-    expect(await readFromCheckpoint(dir.path, new SteppedDisk(LOG_OPTIONS))).toEqual(log);
+    expect(await readFromCheckpoint(dir.path)).toEqual(log);
   });
 });
 

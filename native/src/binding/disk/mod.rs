@@ -3,6 +3,8 @@
 mod entries;
 mod files;
 mod queue;
+#[cfg(feature = "simulator")]
+mod simulator;
 mod thread;
 mod values;
 

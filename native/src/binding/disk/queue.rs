@@ -1,12 +1,10 @@
 //! The driver's requests for one log on the disk thread.
 
-use super::super::log::{LogEntry, entry_id};
+use super::super::log::entry_id;
 use super::super::runtime::guard::{Refused, finalize, guarded};
-use super::values::{LogEntryId, LogHardState, NewRecord, parse_records};
-use crate::log::{DiskQueue, DiskRequest, Record};
-use napi::Env;
+use super::values::{LogEntryId, NewRecord, parse_records};
+use crate::log::{DiskQueue, DiskRequest};
 use napi_derive::napi;
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 finalize!(LogQueue);
@@ -15,20 +13,6 @@ finalize!(LogQueue);
 #[napi(custom_finalize)]
 pub struct LogQueue {
     pub(in crate::binding) queue: Arc<DiskQueue>,
-}
-
-#[napi(object, object_from_js = false)]
-pub struct TakenRecord<'env> {
-    pub hard_state: Option<LogHardState>,
-    pub entry: Option<LogEntry<'env>>,
-}
-
-/// Returns a queue without a disk, for tests.
-#[napi(catch_unwind)]
-pub fn log_queue_open() -> LogQueue {
-    LogQueue {
-        queue: Arc::new(DiskQueue::new(u64::MAX, None)),
-    }
 }
 
 impl LogQueue {
@@ -97,30 +81,5 @@ impl LogQueue {
     #[napi(catch_unwind)]
     pub fn is_full(&self) -> bool {
         self.queue.is_full()
-    }
-
-    /// For a test that acts as the disk: removes the queued records.
-    #[napi(catch_unwind)]
-    pub fn take_records<'env>(&self, env: &'env Env) -> Result<Vec<TakenRecord<'env>>, Refused> {
-        let (mut requests, mut taken) = (VecDeque::new(), Vec::new());
-        self.queue.take(&mut requests);
-        for request in requests {
-            let (hard_state, entry) = match request {
-                DiskRequest::Append(Record::HardState(state)) => (Some(state.into()), None),
-                DiskRequest::Append(Record::Entry(entry)) => (
-                    None,
-                    Some(LogEntry::new(env, entry.entry_id, entry.kind, &entry.data)?),
-                ),
-                _ => continue,
-            };
-            taken.push(TakenRecord { hard_state, entry });
-        }
-        Ok(taken)
-    }
-
-    /// For such a test: the requests up to this number are finished.
-    #[napi(catch_unwind)]
-    pub fn finish(&self, number: f64) {
-        self.queue.finish(number as u64, 0);
     }
 }

@@ -1,35 +1,28 @@
 //! The disk thread of a store, as its shard worker sees it.
 
-use super::super::log::{advance_lent, closed, listen, loan_of, mailbox_of, time_until};
+use super::super::log::{advance_lent, listen, loan_of, mailbox_of, time_until};
 use super::super::runtime::guard::{Refused, finalize, guarded};
 use super::super::state_machine::IO;
 use super::LogQueue;
 use super::entries::LogContent;
-use super::values::{DiskFailure, LogLocation, LogWriteOptions, TestDevice};
-use crate::disk::{DiskThread, Event, Shared, Shortage, Task, Writer};
+use super::values::{DiskFailure, LogLocation, LogWriteOptions};
+use crate::disk::{DiskThread, Event, Shared, Shortage};
 use crate::log::Borrower;
 use napi_derive::napi;
 use std::collections::VecDeque;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 finalize!(Disk);
 
-enum Runner {
-    /// Dropping it joins the thread, which also happens when a worker is terminated.
-    Thread(#[allow(dead_code)] DiskThread),
-    /// The simulator calls each step.
-    Stepped(Writer),
-    Closed,
-}
-
-/// The writer of the logs of one store. See [`Writer`].
+/// The writer of the logs of one store. See [`crate::disk::Writer`].
 #[napi(custom_finalize)]
 pub struct Disk {
-    shared: Arc<Shared>,
-    runner: Runner,
-    /// The tasks that the simulator has started. Those of a dropped writer never run, as in a crash.
-    tasks: Vec<Weak<Task>>,
+    pub(super) shared: Arc<Shared>,
+    /// Dropping it joins the thread, which also happens when a worker is terminated.
+    pub(super) thread: Option<DiskThread>,
+    #[cfg(feature = "simulator")]
+    pub(super) stepped: Option<super::simulator::SteppedWriter>,
 }
 
 /// [`Event`] describes each kind.
@@ -77,33 +70,21 @@ impl From<Event> for DiskEvent {
     }
 }
 
-/// Starts a disk thread for the store that has `machine` as its first shard. Every `tick_ms`, it syncs all logs and
-/// checks their directories. Without `tick_ms` there is no thread, and the simulator calls each step. Throws `IO`.
+/// Starts a disk thread for the store that has `machine` as its first shard. Every `tick_ms`, it syncs all logs and checks
+/// their directories. Throws `IO`.
 #[napi(catch_unwind)]
-pub fn disk_open(machine: Option<u32>, tick_ms: Option<f64>) -> Result<Disk, Refused> {
+pub fn disk_open(machine: Option<u32>, tick_ms: f64) -> Result<Disk, Refused> {
     let loan = loan_of(machine)?;
     let shared = Arc::new(Shared::new(mailbox_of(machine)?, loan.disk_signal.clone()));
     let advance = move |has_lane_event| time_until(advance_lent(&loan, Borrower::Disk { has_lane_event }));
-    let start = |ms: f64| DiskThread::start(shared.clone(), Duration::from_secs_f64(ms / 1e3), advance);
-    let runner = match tick_ms.map(start) {
-        Some(Ok(thread)) => Runner::Thread(thread),
-        Some(Err(error)) => return Err(Refused::new(IO, format!("cannot start the disk thread: {error}"))),
-        None => Runner::Stepped(Writer::new(shared.clone())),
-    };
+    let thread = DiskThread::start(shared.clone(), Duration::from_secs_f64(tick_ms / 1e3), advance)
+        .map_err(|error| Refused::new(IO, format!("cannot start the disk thread: {error}")))?;
     Ok(Disk {
         shared,
-        runner,
-        tasks: Vec::new(),
+        thread: Some(thread),
+        #[cfg(feature = "simulator")]
+        stepped: None,
     })
-}
-
-impl Disk {
-    fn step<T>(&mut self, step: impl FnOnce(&mut Writer) -> T) -> Result<T, Refused> {
-        match &mut self.runner {
-            Runner::Stepped(writer) => guarded(|| Ok(step(writer))),
-            Runner::Thread(_) | Runner::Closed => Err(closed()),
-        }
-    }
 }
 
 #[napi]
@@ -148,57 +129,12 @@ impl Disk {
         self.shared.stop_waiting();
     }
 
-    /// Closes the remaining logs without their queued requests, and blocks until the thread has exited. Without a
-    /// thread, it drops them like a crash.
+    /// Closes the remaining logs without their queued requests, and blocks until the thread has exited.
     #[napi(catch_unwind)]
     pub fn close(&mut self) {
-        self.runner = Runner::Closed;
+        drop(self.thread.take());
+        #[cfg(feature = "simulator")]
+        drop(self.stepped.take());
         self.shared.events.set_wake(None);
-    }
-
-    /// Without a thread: reads the entries that the logs have asked for. Returns false if no read has finished.
-    #[napi(catch_unwind)]
-    pub fn read(&mut self) -> Result<bool, Refused> {
-        self.step(Writer::read)
-    }
-
-    /// Without a thread: makes one write in each log with requests. Returns false if there was nothing to do.
-    #[napi(catch_unwind)]
-    pub fn write(&mut self, mut device: TestDevice<'_>, now_ms: f64) -> Result<bool, Refused> {
-        self.step(|writer| writer.write(&mut device, now_ms))
-    }
-
-    /// Without a thread: syncs and acknowledges these writes.
-    #[napi(catch_unwind)]
-    pub fn settle(&mut self, mut device: TestDevice<'_>) -> Result<(), Refused> {
-        self.step(|writer| writer.settle(&mut device))
-    }
-
-    /// Without a thread: returns the ids of the background syncs and removals that begin now. Not between `write` and
-    /// `settle`.
-    #[napi(catch_unwind)]
-    pub fn start_tasks(&mut self, mut device: TestDevice<'_>) -> Result<Vec<u32>, Refused> {
-        let first = self.tasks.len() as u32;
-        let started = self.step(|writer| writer.start_tasks(&mut device))?;
-        self.tasks.extend(started.iter().map(Arc::downgrade));
-        Ok((first..self.tasks.len() as u32).collect())
-    }
-
-    /// Without a thread: runs one of these tasks. The next `write` sees its result.
-    #[napi(catch_unwind)]
-    pub fn run_task(&self, task: u32, mut device: TestDevice<'_>) {
-        if let Some(task) = self.tasks.get(task as usize).and_then(Weak::upgrade) {
-            task.run(&mut device);
-        }
-    }
-
-    /// Without a thread: schedules the work that is due every `tick_ms`, and lets the next `write` retry after a
-    /// shortage.
-    #[napi(catch_unwind)]
-    pub fn tick(&mut self) -> Result<(), Refused> {
-        self.step(|writer| {
-            writer.tick();
-            writer.allow_retry();
-        })
     }
 }

@@ -7,10 +7,8 @@ use super::state::closed;
 use crate::log;
 use crate::platform::{Poller, Stream};
 use crate::queue::Sockets;
-use crate::sync::Mutex;
 use napi_derive::napi;
-use std::collections::VecDeque;
-use std::io::{self, ErrorKind, Read, Write};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -46,68 +44,13 @@ impl log::LaneSocket for Polled {
     }
 }
 
-/// What one end of a simulated connection has received.
-#[derive(Default)]
-struct Inbox {
-    bytes: VecDeque<u8>,
-    is_closed: bool,
-    awaits_room: bool,
-    /// Whether a poller would report this end.
-    has_event: bool,
-}
-
-/// One end of a connection on the heap, for the simulator.
-struct Simulated {
-    own: Arc<Mutex<Inbox>>,
-    other: Arc<Mutex<Inbox>>,
-    capacity: usize,
-}
-
-impl log::LaneSocket for Simulated {
-    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        let (mut own, mut other) = (self.own.lock(), self.other.lock());
-        if own.bytes.is_empty() && !own.is_closed {
-            return Err(ErrorKind::WouldBlock.into());
-        }
-        other.has_event |= other.awaits_room;
-        own.bytes.make_contiguous();
-        own.bytes.read(bytes)
-    }
-
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.own.lock().is_closed {
-            return Err(ErrorKind::BrokenPipe.into());
-        }
-        let mut other = self.other.lock();
-        let length = bytes.len().min(self.capacity - other.bytes.len());
-        other.has_event |= length > 0;
-        other.bytes.write(&bytes[..length])
-    }
-
-    fn await_room(&mut self, awaits: bool) -> io::Result<()> {
-        self.own.lock().awaits_room = awaits;
-        Ok(())
-    }
-}
-
-impl Drop for Simulated {
-    fn drop(&mut self) {
-        let mut other = self.other.lock();
-        (other.is_closed, other.has_event) = (true, true);
-    }
-}
-
-enum End {
-    System(Stream),
-    Simulated(Simulated),
-}
-
-/// A connection that can become a lane.
+/// A connection that can become a lane (rule G13).
 #[napi(custom_finalize)]
 pub struct LaneSocket {
     /// `None` once the logs have taken it.
-    end: Option<End>,
-    inbox: Option<Arc<Mutex<Inbox>>>,
+    pub(super) stream: Option<Stream>,
+    #[cfg(feature = "simulator")]
+    pub(super) simulated: super::simulator::SimulatedEnd,
 }
 
 /// Returns a second descriptor for a connected Unix domain socket. Only Linux has lanes. Throws `IO`.
@@ -116,48 +59,31 @@ pub fn lane_socket_of(descriptor: i32) -> Result<LaneSocket, Refused> {
     // SAFETY: the calling thread owns the socket, and cannot close it during this call.
     let stream = unsafe { Stream::duplicate(descriptor) }.map_err(refused)?;
     Ok(LaneSocket {
-        end: Some(End::System(stream)),
-        inbox: None,
+        stream: Some(stream),
+        #[cfg(feature = "simulator")]
+        simulated: Default::default(),
     })
-}
-
-/// For the simulator: returns both ends of a connection that buffers `capacity` bytes in each direction.
-#[napi(catch_unwind, ts_return_type = "[LaneSocket, LaneSocket]")]
-pub fn lane_sockets_simulated(capacity: u32) -> Vec<LaneSocket> {
-    let (inboxes, capacity) = (<[Arc<Mutex<Inbox>>; 2]>::default(), capacity as usize);
-    let socket = |side: usize| {
-        let (own, other) = (inboxes[side].clone(), inboxes[1 - side].clone());
-        LaneSocket {
-            inbox: Some(own.clone()),
-            end: Some(End::Simulated(Simulated { own, other, capacity })),
-        }
-    };
-    vec![socket(0), socket(1)]
 }
 
 #[napi]
 impl LaneSocket {
-    /// For a simulated socket: returns whether it would have woken the disk thread since the last call.
-    #[napi(catch_unwind)]
-    pub fn take_event(&self) -> bool {
-        let take = |inbox: &Arc<Mutex<Inbox>>| std::mem::take(&mut inbox.lock().has_event);
-        self.inbox.as_ref().is_some_and(take)
-    }
-
     /// Closes the connection, unless it has become a lane.
     #[napi(catch_unwind)]
     pub fn close(&mut self) {
-        self.end = None;
+        self.stream = None;
+        #[cfg(feature = "simulator")]
+        drop(self.simulated.take());
     }
 }
 
 impl Logs {
     /// Makes the disk thread wake for the events of `socket`.
     fn watch(&mut self, socket: &mut LaneSocket) -> Result<Box<dyn log::LaneSocket>, Refused> {
-        let stream = match socket.end.take().ok_or_else(closed)? {
-            End::Simulated(end) => return Ok(Box::new(end)),
-            End::System(stream) => stream,
-        };
+        #[cfg(feature = "simulator")]
+        if let Some(simulated) = socket.simulated.take() {
+            return Ok(simulated);
+        }
+        let stream = socket.stream.take().ok_or_else(closed)?;
         let poller = match &self.poller {
             Some(poller) => poller.clone(),
             None => Arc::new(Poller::new().map_err(refused)?),

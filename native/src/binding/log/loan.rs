@@ -1,13 +1,11 @@
 //! How native threads advance the logs that the shard worker has lent (rule G11).
 
 use super::super::runtime::guard::{Refused, guarded};
-use super::apply_thread::ApplyThread;
 use super::logs::{Logs, is_late_from_now};
 use super::machine::MachineRef;
 use crate::clock::{boottime_ms, exact_wall_ms};
 use crate::log::{self, Borrower, DriverWork, Fault, Ms, Time};
 use napi_derive::napi;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// The logs, with what a borrower and the worker have to tell each other.
@@ -21,7 +19,8 @@ pub struct Lendable {
     /// Why a borrower has handed the logs back, or why the worker could not lend them.
     driver_work: Option<DriverWork>,
     /// In a simulation: the readings of the lease clock and the wall clock.
-    virtual_clocks: Option<(Ms, f64)>,
+    #[cfg(feature = "simulator")]
+    pub virtual_clocks: Option<(Ms, f64)>,
 }
 
 /// Holds `None` once the logs are closed.
@@ -35,13 +34,21 @@ impl Lendable {
             progress: 0,
             fault: None,
             driver_work: None,
+            #[cfg(feature = "simulator")]
             virtual_clocks: None,
+        }
+    }
+
+    fn virtual_clocks(&self) -> Option<(Ms, f64)> {
+        cfg_select! {
+            feature = "simulator" => self.virtual_clocks,
+            _ => None,
         }
     }
 
     /// Returns the next deadline, or `None` to hand the logs back.
     fn advance(&mut self) -> Option<Ms> {
-        let (is_wall_accepted, virtual_clocks) = (self.is_wall_accepted, self.virtual_clocks);
+        let (is_wall_accepted, virtual_clocks) = (self.is_wall_accepted, self.virtual_clocks());
         let time = || {
             let (now, wall_ms) = virtual_clocks.unwrap_or_else(|| (boottime_ms(), exact_wall_ms()));
             Time {
@@ -56,10 +63,6 @@ impl Lendable {
         let next = result.map_err(|error| self.fault = Some(error.into())).ok()?;
         self.driver_work = next.err();
         next.ok()
-    }
-
-    fn apply_thread(&self, shard: u16) -> Option<ApplyThread> {
-        self.logs.shard(shard)?.machine.apply_thread.clone()
     }
 }
 
@@ -80,12 +83,6 @@ pub struct LogIncident {
     /// The other process, or 0.
     pub peer: f64,
     pub text: String,
-}
-
-#[napi(object, object_from_js = false)]
-pub struct WokenThreads {
-    pub disk: bool,
-    pub worker: bool,
 }
 
 #[napi]
@@ -134,53 +131,5 @@ impl Logs {
         };
         self.shared
             .with(|state| Ok(state.logs.take_incidents().map(describe).collect()))
-    }
-
-    /// For the simulator: whether wake-ups go to the disk thread. False once a borrower has handed the logs back.
-    #[napi(catch_unwind)]
-    pub fn is_lent(&self) -> bool {
-        self.shared.loan().is_lent()
-    }
-
-    /// For the simulator: does what the disk thread does between two rounds. Returns when that thread wakes by itself.
-    #[napi(catch_unwind)]
-    pub fn step_disk_thread(&self, now: f64, wall_ms: f64, has_lane_event: bool) -> f64 {
-        self.set_virtual_clocks(now, wall_ms);
-        advance_lent(self.shared.loan(), Borrower::Disk { has_lane_event })
-    }
-
-    /// For the simulator: the apply thread of `shard` ends its entry, and runs what a loan has queued behind it.
-    #[napi(catch_unwind)]
-    pub fn step_apply_thread(&self, now: f64, wall_ms: f64, shard: u32) {
-        self.set_virtual_clocks(now, wall_ms);
-        let of_shard = |lent: &mut Option<Lendable>| lent.as_ref()?.apply_thread(shard as u16);
-        if let Some(thread) = self.shared.loan().peek(of_shard) {
-            thread.step();
-        }
-    }
-
-    /// For the simulator: returns the threads that the loan has woken since the last call.
-    #[napi(catch_unwind)]
-    pub fn take_wake_ups(&self) -> WokenThreads {
-        WokenThreads {
-            disk: self.shared.loan().disk_signal.take(),
-            worker: self.is_worker_woken.swap(false, Relaxed),
-        }
-    }
-
-    /// For the simulator: while set, calls leave the logs lent. Setting it refreshes the fields.
-    #[napi(catch_unwind)]
-    pub fn set_peeking(&self, is_peeking: bool) -> Result<(), Refused> {
-        self.shared.set_peeking(is_peeking)
-    }
-}
-
-impl Logs {
-    fn set_virtual_clocks(&self, now: Ms, wall_ms: f64) {
-        self.shared.loan().peek(|lent| {
-            if let Some(lendable) = lent {
-                lendable.virtual_clocks = Some((now, wall_ms));
-            }
-        });
     }
 }

@@ -18,7 +18,6 @@ use napi::Env;
 use napi::bindgen_prelude::{BufferSlice, Either, Float64Array};
 use napi_derive::napi;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// After this time, a call starts no further entry, so that the worker can send its frames and heartbeats (rule G4).
 const ADVANCE_NS_MAX: u64 = 1_000_000;
@@ -98,9 +97,9 @@ pub struct Logs {
     /// Watches the lanes, from the first one on.
     pub(super) poller: Option<Arc<Poller>>,
     mailbox: Arc<Mailbox>,
-    is_stepped: bool,
-    /// Stands for the worker's wake-up socket in a simulation.
-    pub(super) is_worker_woken: Arc<AtomicBool>,
+    /// Only stepped logs have it. It stands for the worker's wake-up socket.
+    #[cfg(feature = "simulator")]
+    pub(super) is_worker_woken: Option<Arc<std::sync::atomic::AtomicBool>>,
 }
 
 /// A terminated worker cannot call `close`, and the callers keep the mailbox with its socket.
@@ -110,10 +109,9 @@ impl Drop for Logs {
     }
 }
 
-/// Creates the logs of the store that has `machine` as its first shard. With `is_stepped`, they leave each entry to the
-/// driver and read no real time, as a simulation needs.
+/// Creates the logs of the store that has `machine` as its first shard.
 #[napi(catch_unwind)]
-pub fn logs_open(machine: Option<u32>, is_stepped: bool) -> Result<Logs, Refused> {
+pub fn logs_open(machine: Option<u32>) -> Result<Logs, Refused> {
     // The caller is the shard worker, which applies the entries of these logs.
     reset_float_mode();
     let mailbox = mailbox_of(machine)?;
@@ -121,26 +119,26 @@ pub fn logs_open(machine: Option<u32>, is_stepped: bool) -> Result<Logs, Refused
     if let Some(first) = machine {
         *shard(first)?.loan.lock() = Arc::downgrade(shared.loan());
     }
-    let is_worker_woken = Arc::<AtomicBool>::default();
-    if is_stepped {
-        let is_woken = is_worker_woken.clone();
-        shared
-            .loan()
-            .set_wake_worker(Some(Box::new(move || is_woken.store(true, Relaxed))));
-    }
     Ok(Logs {
         shared,
         poller: None,
         mailbox,
-        is_stepped,
-        is_worker_woken,
+        #[cfg(feature = "simulator")]
+        is_worker_woken: None,
     })
 }
 
 impl Logs {
+    fn is_stepped(&self) -> bool {
+        cfg_select! {
+            feature = "simulator" => self.is_worker_woken.is_some(),
+            _ => false,
+        }
+    }
+
     /// Reads the lease clock again, which the driver has read as `now`.
     pub(super) fn now_after(&self, now: f64) -> f64 {
-        if self.is_stepped { now } else { boottime_ms() }
+        if self.is_stepped() { now } else { boottime_ms() }
     }
 
     fn stop_listening(&mut self) {
@@ -177,8 +175,13 @@ impl Logs {
     ) -> Result<ShardLog, Refused> {
         let machine = MachineRef {
             machine: options.machine,
-            apply_thread: options.machine.map(|id| ApplyThread::new(id, self.is_stepped)),
+            apply_thread: options.machine.map(|id| ApplyThread {
+                machine: id,
+                #[cfg(feature = "simulator")]
+                stepped: self.is_stepped().then(Arc::default),
+            }),
             loan: Arc::downgrade(self.shared.loan()),
+            #[cfg(feature = "simulator")]
             next_room: None,
         };
         let (shard, followers) = (options.shard as u16, None);
@@ -255,7 +258,7 @@ impl Logs {
                 state.logs.take_requests(now);
             }
             let has_input = state.logs.read_lanes(|| self.now_after(now))?;
-            let step_at = state.logs.advance(time, || !self.is_stepped && is_late())?;
+            let step_at = state.logs.advance(time, || !self.is_stepped() && is_late())?;
             Ok(if has_input { AT_ONCE } else { step_at })
         })
     }

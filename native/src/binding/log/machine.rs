@@ -24,6 +24,7 @@ pub struct MachineRef {
     /// The logs that this machine belongs to.
     pub loan: Weak<Loan>,
     /// Replaces the next check of the memory limit. Real evictions do not follow from the seed of a simulation.
+    #[cfg(feature = "simulator")]
     pub next_room: Option<Room>,
 }
 
@@ -96,9 +97,11 @@ impl Machine for MachineRef {
     }
 
     fn room(&mut self) -> Result<Option<Room>, Fault> {
-        let Some(id) = self.machine.filter(|_| self.next_room.is_none()) else {
-            return Ok(self.next_room.take());
-        };
+        #[cfg(feature = "simulator")]
+        if let Some(room) = self.next_room.take() {
+            return Ok(Some(room));
+        }
+        let Some(id) = self.machine else { return Ok(None) };
         let keyspace = &registered(id)?.keyspace;
         let Some(EvictionPlan {
             victims,

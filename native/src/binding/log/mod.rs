@@ -10,6 +10,8 @@ mod machine;
 mod partial;
 mod raft;
 mod requests;
+#[cfg(feature = "simulator")]
+mod simulator;
 mod state;
 mod stored;
 

@@ -165,13 +165,6 @@ impl ShardLog {
         self.run(|log| log.lead(barrier_until))
     }
 
-    /// For a test that acts as the disk: adds a durable entry at startup.
-    #[napi(catch_unwind)]
-    pub fn recover(&self, term: f64, kind: u32, data: &[u8]) -> Result<(), Refused> {
-        let kind = kind_of(kind)?;
-        self.run(|log| log.entries.append_recovered(term as u64, kind, data))
-    }
-
     /// Adds an entry of the current term, and returns its index. It does not commit within this call.
     #[napi(catch_unwind)]
     pub fn append(&self, now: f64, kind: u32, data: &[u8]) -> Result<f64, Refused> {

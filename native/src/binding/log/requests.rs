@@ -5,8 +5,8 @@ use super::super::state_machine::GroupTime;
 use super::copied;
 use super::raft::{ShardLog, integers, malformed};
 use crate::log::frames::parse_proposal;
-use crate::log::{AbandonCode, Abandoned, GroupClock, Room, Time};
-use crate::state_machine::{Control, PayloadHeader, PayloadWriter};
+use crate::log::{AbandonCode, Abandoned, GroupClock, Time};
+use crate::state_machine::{PayloadHeader, PayloadWriter};
 use napi::Env;
 use napi::bindgen_prelude::BufferSlice;
 use napi_derive::napi;
@@ -185,23 +185,5 @@ impl ShardLog {
     #[napi(catch_unwind)]
     pub fn take_durations(&self) -> Result<Vec<f64>, Refused> {
         self.run(|log| std::mem::take(&mut log.proposing.durations))
-    }
-
-    /// For the simulator: the next entry with requests evicts this key.
-    #[napi(catch_unwind)]
-    pub fn evict_next(&self, key: String) -> Result<(), Refused> {
-        let request = Control::Evict {
-            databases: &[0],
-            keys: vec![key.as_bytes()],
-            only_expiring: false,
-        };
-        let (bytes, eviction) = (1 << 40, Some(request.to_batch()));
-        self.run(|log| {
-            log.machine.next_room = Some(Room {
-                bytes,
-                eviction,
-                ..Room::default()
-            })
-        })
     }
 }

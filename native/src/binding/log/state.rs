@@ -10,7 +10,7 @@ use super::loan::{Lendable, Loan};
 use super::machine::MachineRef;
 use crate::log::{Logs, ShardLog};
 use napi::bindgen_prelude::Float64Array;
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -35,7 +35,8 @@ struct Owner {
     loan: Arc<Loan>,
     views: RefCell<BTreeMap<u16, View>>,
     /// Whether the simulator is inspecting the logs, so that calls leave them lent.
-    is_peeking: Cell<bool>,
+    #[cfg(feature = "simulator")]
+    is_peeking: std::cell::Cell<bool>,
 }
 
 /// A terminated worker cannot call `close`, and native threads must not go on advancing its logs.
@@ -58,7 +59,8 @@ impl Shared {
         Shared(Rc::new(Owner {
             loan: Arc::new(Loan::new(Some(Lendable::new(logs)))),
             views: RefCell::default(),
-            is_peeking: Cell::new(false),
+            #[cfg(feature = "simulator")]
+            is_peeking: false.into(),
         }))
     }
 
@@ -86,13 +88,15 @@ impl Shared {
             State { logs, views }.publish();
             result
         };
-        guarded(|| match self.0.is_peeking.get() {
-            true => self.0.loan.peek(run),
-            false => self.0.loan.reclaim(run),
-        })
+        #[cfg(feature = "simulator")]
+        if self.0.is_peeking.get() {
+            return guarded(|| self.0.loan.peek(run));
+        }
+        guarded(|| self.0.loan.reclaim(run))
     }
 
     /// Also updates the arrays when peeking begins.
+    #[cfg(feature = "simulator")]
     pub fn set_peeking(&self, is_peeking: bool) -> Result<(), Refused> {
         self.0.is_peeking.set(is_peeking);
         if is_peeking { self.with(|_| Ok(())) } else { Ok(()) }

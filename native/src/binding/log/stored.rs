@@ -108,12 +108,6 @@ impl ShardLog {
         self.read(|log| copied(env, log.entries.newest_header()))?
     }
 
-    /// Returns the size of the entries in memory.
-    #[napi(catch_unwind)]
-    pub fn memory_bytes(&self) -> Result<f64, Refused> {
-        self.read(|log| log.entries.memory_bytes() as f64)
-    }
-
     /// Copies the entries after `after` up to `until` for the archive, and ends early with the entry that reaches
     /// `bytes_max`. Returns null if the range is empty, or if a part of it is not in memory.
     #[napi(catch_unwind)]

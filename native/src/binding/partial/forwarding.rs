@@ -41,7 +41,7 @@ impl Drop for Forwarding {
 
 #[napi]
 impl Forwarding {
-    /// The id that the wake-up socket reports.
+    /// The id that the wake-up socket reports when there are new requests, or events that no entry has caused.
     #[napi(getter, catch_unwind)]
     pub fn id(&self) -> f64 {
         self.worker.id() as f64

@@ -18,7 +18,7 @@ pub struct ShardMemory {
     pub used_bytes: f64,
     /// The part of `max_memory` for this shard.
     pub budget_bytes: f64,
-    /// The limit of a process.
+    /// The limit of a whole process in bytes.
     pub max_memory: f64,
     /// The name of the policy.
     #[napi(ts_type = "MaxMemoryPolicy")]

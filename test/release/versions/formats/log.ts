@@ -1,10 +1,11 @@
 /** A small log with several segments, every kind of entry, and a `checkpoint`. */
+import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { DiskThread } from '../../../../src/disk/disk-thread.ts';
 import type { LogContent } from '../../../../src/disk/log-content.ts';
 import { LogFile } from '../../../../src/disk/log-file.ts';
 import { entryKindOf } from '../../../../src/raft/log.ts';
-import type { SteppedDisk } from '../../../disk/stepped-disk.ts';
 
 export const LOG_OPTIONS = { shard: 0, clusterId: 'c1'.repeat(16), segmentBytes: 4_000, pageBytes: 200 };
 const ENTRIES = 30;
@@ -39,16 +40,19 @@ export function readLog(dir: string): object {
 }
 
 /** Opens the log as a promoted standby does. The first block is damaged meanwhile, so only `checkpoint` can succeed. */
-export async function readFromCheckpoint(dir: string, disk: SteppedDisk): Promise<object> {
+export async function readFromCheckpoint(dir: string): Promise<object> {
   const first = join(dir, '0000000000000001.wal');
   const intact = readFileSync(first);
   writeFileSync(
     first,
     Buffer.from(intact).fill('!', SEGMENT_HEADER_BYTES, SEGMENT_HEADER_BYTES + BLOCK_HEADER_BYTES),
   );
-  const { content, writer } = await disk.openLog(0, dir, ENTRIES);
-  void writer.close();
-  disk.run();
+  const { content, writer } = await new DiskThread(LOG_OPTIONS).open(
+    { ...LOG_OPTIONS, dir },
+    assert.fail,
+    ENTRIES,
+  );
+  await writer.close();
   writeFileSync(first, intact);
   return describe(content);
 }
