@@ -240,6 +240,8 @@ export interface Native extends GeneratedExports, NativeTickets, NativeNonblocki
   keysOf(argv: readonly Argument[]): Buffer[] | null;
   /** The flags of each item of `keyUses` for this request, because options such as `GET` of `SET` can change them. */
   keyFlagsOf(argv: readonly Argument[]): KeyFlag[][];
+  /** Continues to parse a request. Returns the reason if it is invalid. See `native/src/binding/request_parser.rs`. */
+  scanRequest(bytes: Uint8Array, at: number, limits: Float64Array, scan: Float64Array): string | null;
   /** Converts a reply of the log to RESP. */
   transcodeReply(reply: Uint8Array, encoding: ReplyEncoding): Encoded;
   /**

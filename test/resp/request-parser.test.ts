@@ -15,6 +15,7 @@ const CASES: readonly (readonly [name: string, text: string, requests: readonly 
   ['both by turns', `*1\r\n$1\r\na\r\nGET k\r\n*1\r\n$1\r\nb\r\n`, [['a'], ['GET', 'k'], ['b']]],
   ['quotes', 'SET k "a b\\n\\x41\\"\\q" \'it\\\'s \\n\'\r\n', [['SET', 'k', 'a b\nA"q', "it's \\n"]]],
   ['an empty quoted word', 'SET k ""\r\n', [['SET', 'k', '']]],
+  ['many arguments', `*2500\r\n${'$1\r\na\r\n'.repeat(2500)}`, [Array(2500).fill('a')]],
   ['a long bulk', `*2\r\n$3\r\nGET\r\n$70000\r\n${'x'.repeat(70_000)}\r\n`, [['GET', 'x'.repeat(70_000)]]],
 ];
 
@@ -94,6 +95,17 @@ test('a request that grows too large is refused before it has come in', () => {
   parser.push(Buffer.alloc(1_048_576));
   parser.push(Buffer.from('\r\n$536870912\r\n'));
   expect(() => parser.next()).toThrow('too big request');
+});
+
+test('parsers that take turns each resume their own request', () => {
+  const parsers = ['*2\r\n$1\r\na\r\n$3\r\nb', '*1\r\n$2\r\n'].map((start) => {
+    const parser = new RequestParser();
+    parser.push(Buffer.from(start));
+    expect(parser.next()).toBeUndefined();
+    return parser;
+  });
+  for (const parser of parsers) parser.push(Buffer.from('cd\r\n'));
+  expect(parsers.map((parser) => parser.next()?.map(String))).toEqual([['a', 'bcd'], ['cd']]);
 });
 
 test('a large bulk is waited for', () => {

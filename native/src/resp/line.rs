@@ -4,106 +4,96 @@ use super::{Malformed, Progress};
 use crate::heap;
 use crate::number::int;
 use std::fmt::NumBuffer;
+use std::ops::RangeInclusive;
 
-/// Maximum length of a line with a number: a sign, twenty digits, a fraction and an exponent.
-const NUMBER_LINE_BYTES_MAX: usize = 64;
+/// Maximum length of a line with a number, as in Redis.
+const NUMBER_LINE_BYTES_MAX: usize = 64 * 1024;
 
-/// A position in data that may be incomplete.
-pub(super) struct Cursor<'a> {
-    bytes: &'a [u8],
-    at: usize,
+/// Why a parser step has no result.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Stop {
+    /// The step needs at least this many bytes from the cursor on.
+    NeedMore(usize),
+    /// The data is invalid for this reason, whatever follows.
+    Malformed(String),
 }
 
-/// The result of a parser step. `Ok(None)` means that the data is incomplete.
-pub(super) type Step<T> = Result<Option<T>, Malformed>;
+/// The result of a parser step.
+pub type Step<T> = Result<T, Stop>;
+
+#[cold]
+pub(super) fn malformed(reason: &str) -> Stop {
+    Stop::Malformed(reason.into())
+}
+
+/// A position in data that may be incomplete. It only moves past complete lines and bulk strings.
+pub struct Cursor<'a> {
+    /// The data.
+    pub bytes: &'a [u8],
+    /// The position of the first unread byte.
+    pub at: usize,
+}
 
 impl<'a> Cursor<'a> {
-    pub fn new(bytes: &'a [u8]) -> Cursor<'a> {
-        Cursor { bytes, at: 0 }
-    }
-
-    pub fn remaining(&self) -> usize {
-        self.bytes.len() - self.at
-    }
-
-    pub fn finish<T>(self, step: Step<T>) -> Result<Progress<T>, Malformed> {
-        Ok(step?.map_or(Progress::NeedMore, |value| Progress::Done(value, self.at)))
-    }
-
-    pub fn byte(&mut self) -> Option<u8> {
-        let byte = self.bytes.get(self.at).copied()?;
-        self.at += 1;
-        Some(byte)
-    }
-
-    /// Returns the bytes before the next CRLF, at most `bytes_max`.
-    pub fn line(&mut self, bytes_max: usize) -> Step<&'a [u8]> {
-        let rest = &self.bytes[self.at..];
-        let Some(end) = memchr::memchr2(b'\r', b'\n', &rest[..rest.len().min(bytes_max + 1)]) else {
-            return if rest.len() > bytes_max {
-                Err(Malformed::new("too big line"))
-            } else {
-                Ok(None)
-            };
-        };
-        match &rest[end..] {
-            [b'\r'] => Ok(None),
-            [b'\r', b'\n', ..] => {
-                self.at += end + 2;
-                Ok(Some(&rest[..end]))
-            }
-            _ => Err(Malformed::new("expected CRLF at the end of a line")),
+    pub(super) fn finish<T>(self, step: Step<T>) -> Result<Progress<T>, Malformed> {
+        match step {
+            Ok(value) => Ok(Progress::Done(value, self.at)),
+            Err(Stop::NeedMore(_)) => Ok(Progress::NeedMore),
+            Err(Stop::Malformed(reason)) => Err(Malformed(format!("Protocol error: {reason}"))),
         }
     }
 
-    pub fn number_line(&mut self) -> Step<&'a [u8]> {
-        self.line(NUMBER_LINE_BYTES_MAX)
-    }
-
-    /// Parses a line with an integer from `min` to `max`.
+    /// Returns the type byte of the next line, without moving past it.
     #[inline]
-    pub fn length(&mut self, min: i64, max: i64, reason: &str) -> Step<i64> {
-        // Most lengths have one or two digits.
-        let (length, size) = match self.bytes[self.at..] {
-            [ones @ b'0'..=b'9', b'\r', b'\n', ..] => (ones - b'0', 3),
-            [tens @ b'1'..=b'9', ones @ b'0'..=b'9', b'\r', b'\n', ..] => {
-                ((tens - b'0') * 10 + (ones - b'0'), 4)
-            }
-            _ => return self.any_length(min, max, reason),
-        };
-        if !(min..=max).contains(&length.into()) {
-            return Err(Malformed::new(reason));
-        }
-        self.at += size;
-        Ok(Some(length.into()))
+    pub(super) fn kind(&self) -> Step<u8> {
+        self.bytes.get(self.at).copied().ok_or(Stop::NeedMore(1))
     }
 
-    fn any_length(&mut self, min: i64, max: i64, reason: &str) -> Step<i64> {
-        let Some(line) = self.number_line()? else {
-            return Ok(None);
-        };
-        match int(line) {
-            Ok(length) if (min..=max).contains(&length) => Ok(Some(length)),
-            _ => Err(Malformed::new(reason)),
+    /// Returns the bytes between the type byte and the next CRLF. `bytes_max` includes the type byte.
+    pub(super) fn line(&mut self, bytes_max: usize, too_big: &str) -> Step<&'a [u8]> {
+        let rest = &self.bytes[self.at..];
+        let end = memchr::memchr(b'\r', rest.get(..=bytes_max).unwrap_or(rest));
+        match rest.split_at(end.unwrap_or(rest.len())) {
+            ([_, line @ ..], [b'\r', b'\n', ..]) => {
+                self.at += line.len() + 3;
+                Ok(line)
+            }
+            (_, [_, _, ..]) => Err(malformed("expected CRLF at the end of a line")),
+            _ if rest.len() > bytes_max => Err(malformed(too_big)),
+            _ => Err(Stop::NeedMore(rest.len() + 1)),
         }
+    }
+
+    /// Parses a line with an integer in `range`. `too_big` and `invalid` are the reasons for its errors.
+    #[inline(always)]
+    pub(super) fn integer(&mut self, range: RangeInclusive<i64>, too_big: &str, invalid: &str) -> Step<i64> {
+        // Most lengths have one or two digits.
+        let number = match self.bytes[self.at..] {
+            [_, ones @ b'0'..=b'9', b'\r', b'\n', ..] => {
+                self.at += 4;
+                Some(i64::from(ones - b'0'))
+            }
+            [_, tens @ b'1'..=b'9', ones @ b'0'..=b'9', b'\r', b'\n', ..] => {
+                self.at += 5;
+                Some(i64::from((tens - b'0') * 10 + (ones - b'0')))
+            }
+            _ => int(self.line(NUMBER_LINE_BYTES_MAX, too_big)?).ok(),
+        };
+        let number = number.filter(|number| range.contains(number));
+        number.ok_or_else(|| malformed(invalid))
     }
 
     /// Returns `length` bytes, which a CRLF must follow.
-    pub fn bulk(&mut self, length: usize) -> Step<&'a [u8]> {
-        let rest = &self.bytes[self.at..];
-        if rest.len() < length + 2 {
-            let terminator_may_follow = rest.get(length).is_none_or(|&byte| byte == b'\r');
-            return if terminator_may_follow {
-                Ok(None)
-            } else {
-                Err(Malformed::new("expected CRLF after a bulk"))
-            };
+    #[inline]
+    pub(super) fn bulk(&mut self, length: usize) -> Step<&'a [u8]> {
+        match self.bytes[self.at..].split_at_checked(length) {
+            Some((bulk, [b'\r', b'\n', ..])) => {
+                self.at += length + 2;
+                Ok(bulk)
+            }
+            Some((_, [_, _, ..])) => Err(malformed("expected CRLF after a bulk")),
+            _ => Err(Stop::NeedMore(length + 2)),
         }
-        if &rest[length..length + 2] != b"\r\n" {
-            return Err(Malformed::new("expected CRLF after a bulk"));
-        }
-        self.at += length + 2;
-        Ok(Some(&rest[..length]))
     }
 }
 

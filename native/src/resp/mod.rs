@@ -11,8 +11,9 @@ mod line;
 mod reply;
 mod request;
 
+pub use line::{Cursor, Step, Stop};
 pub use reply::{Protocol, decode_reply, encode_reply};
-pub use request::{Argv, encode_request, parse_request};
+pub use request::{Argv, Limits, RequestParser, encode_request, parse_request};
 
 /// Maximum number of arguments in a request.
 pub const REQUEST_ARGS_MAX: usize = 1024 * 1024;
@@ -31,12 +32,6 @@ pub enum Progress<T> {
 /// Why data is not valid RESP, as a text of Redis.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Malformed(pub String);
-
-impl Malformed {
-    fn new(reason: &str) -> Malformed {
-        Malformed(format!("Protocol error: {reason}"))
-    }
-}
 
 impl std::fmt::Display for Malformed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -1,6 +1,6 @@
 //! Replies.
 
-use super::line::{Cursor, Step, push_bulk, push_header};
+use super::line::{Cursor, Step, malformed, push_bulk, push_header};
 use super::{Malformed, Progress, REPLY_DEPTH_MAX};
 use crate::number::float;
 use crate::number::format_double;
@@ -34,8 +34,7 @@ const SIMPLE_TEXTS: [&str; 11] = [
     "stream",
     "Background saving started",
 ];
-/// Maximum length of a decoded error or status.
-const ERROR_BYTES_MAX: usize = 64 * 1024;
+const TOO_BIG: &str = "too big line";
 
 /// Appends an encoded reply.
 pub fn encode_reply(reply: &Reply, protocol: Protocol, out: &mut Vec<u8>) {
@@ -129,106 +128,77 @@ fn single_line(text: &str) -> Vec<u8> {
 /// # Errors
 /// [`Malformed`] if the data is invalid, whatever follows.
 pub fn decode_reply(bytes: &[u8]) -> Result<Progress<Reply>, Malformed> {
-    let mut cursor = Cursor::new(bytes);
+    let mut cursor = Cursor { bytes, at: 0 };
     let reply = reply(&mut cursor, 0);
     cursor.finish(reply)
 }
 
 fn reply(cursor: &mut Cursor<'_>, depth: usize) -> Step<Reply> {
     if depth > REPLY_DEPTH_MAX {
-        return Err(Malformed::new("too deeply nested"));
+        return Err(malformed("too deeply nested"));
     }
-    let Some(kind) = cursor.byte() else {
-        return Ok(None);
-    };
-    match kind {
-        b'+' => simple(cursor),
-        b'-' => {
-            let line = cursor.line(ERROR_BYTES_MAX)?;
-            Ok(line.map(|line| Reply::Error(Status::Owned(String::from_utf8_lossy(line).into_owned()))))
-        }
-        b':' => Ok(cursor
-            .length(i64::MIN, i64::MAX, "invalid integer")?
-            .map(Reply::Int)),
-        b',' => {
-            let Some(line) = cursor.number_line()? else {
-                return Ok(None);
-            };
-            float(line)
-                .map(|value| Some(double(value, line)))
-                .map_err(|_| Malformed::new("invalid double"))
-        }
-        b'#' => match cursor.number_line()? {
-            None => Ok(None),
-            Some(line @ (b"t" | b"f")) => Ok(Some(Reply::Bool(line == b"t"))),
-            Some(_) => Err(Malformed::new("invalid boolean")),
+    Ok(match cursor.kind()? {
+        b'+' => simple(line(cursor)?),
+        b'-' => Reply::Error(Status::Owned(String::from_utf8_lossy(line(cursor)?).into_owned())),
+        b':' => Reply::Int(cursor.integer(i64::MIN..=i64::MAX, TOO_BIG, "invalid integer")?),
+        b',' => double(line(cursor)?)?,
+        b'#' => match line(cursor)? {
+            line @ (b"t" | b"f") => Reply::Bool(line == b"t"),
+            _ => return Err(malformed("invalid boolean")),
         },
-        b'_' => match cursor.number_line()? {
-            None => Ok(None),
-            Some(b"") => Ok(Some(Reply::Null)),
-            Some(_) => Err(Malformed::new("invalid null")),
-        },
+        b'_' if line(cursor)?.is_empty() => Reply::Null,
+        b'_' => return Err(malformed("invalid null")),
         b'$' => {
-            let length = cursor.length(0, STRING_BYTES_MAX as i64, "invalid bulk length")?;
-            let Some(length) = length else { return Ok(None) };
-            Ok(cursor.bulk(length as usize)?.map(Reply::bulk))
+            let length = cursor.integer(0..=STRING_BYTES_MAX as i64, TOO_BIG, "invalid bulk length")?;
+            Reply::bulk(cursor.bulk(length as usize)?)
         }
-        b'*' | b'~' | b'%' | b'>' | b'|' => aggregate(cursor, kind, depth),
-        other => Err(Malformed::new(&format!(
-            "unknown type '{}'",
-            other.escape_ascii()
-        ))),
-    }
+        kind @ (b'*' | b'~' | b'%' | b'>' | b'|') => aggregate(cursor, kind, depth)?,
+        other => return Err(malformed(&format!("unknown type of reply: byte {other}"))),
+    })
+}
+
+fn line<'a>(cursor: &mut Cursor<'a>) -> Step<&'a [u8]> {
+    cursor.line(STRING_BYTES_MAX, TOO_BIG)
 }
 
 /// A double. If [`format_double`] returns other digits, the reply keeps the original ones.
-fn double(value: f64, line: &[u8]) -> Reply {
+fn double(line: &[u8]) -> Step<Reply> {
+    let value = float(line).map_err(|_| malformed("invalid double"))?;
     if format_double(value).as_bytes() == line {
-        Reply::Double(value)
+        Ok(Reply::Double(value))
     } else {
-        Reply::Decimal(String::from_utf8_lossy(line).into_owned())
+        Ok(Reply::Decimal(String::from_utf8_lossy(line).into_owned()))
     }
 }
 
-fn simple(cursor: &mut Cursor<'_>) -> Step<Reply> {
-    Ok(cursor.line(ERROR_BYTES_MAX)?.map(|line| {
-        let known = SIMPLE_TEXTS.into_iter().find(|text| text.as_bytes() == line);
-        known.map_or_else(
-            || Reply::Line(String::from_utf8_lossy(line).into_owned()),
-            Reply::Simple,
-        )
-    }))
+fn simple(line: &[u8]) -> Reply {
+    match SIMPLE_TEXTS.into_iter().find(|text| text.as_bytes() == line) {
+        Some(known) => Reply::Simple(known),
+        None => Reply::Line(String::from_utf8_lossy(line).into_owned()),
+    }
 }
 
 fn aggregate(cursor: &mut Cursor<'_>, kind: u8, depth: usize) -> Step<Reply> {
     let min = if kind == b'*' { -1 } else { 0 };
-    let Some(count) = cursor.length(min, i64::from(u32::MAX), "invalid aggregate length")? else {
-        return Ok(None);
-    };
-    let Ok(count) = usize::try_from(count) else {
-        return Ok(Some(Reply::NullArray));
-    };
-    let count = if matches!(kind, b'%' | b'|') {
-        count * 2
-    } else {
-        count
+    let count = cursor.integer(min..=u32::MAX.into(), TOO_BIG, "invalid aggregate length")?;
+    let count = match (kind, count) {
+        (_, -1) => return Ok(Reply::NullArray),
+        (b'%' | b'|', _) => 2 * count as usize,
+        (b'>', _) if count % 2 == 1 => return Err(malformed("odd number of replies in pairs")),
+        _ => count as usize,
     };
     // An element has at least three bytes, which limits the number of elements in the received data.
-    let mut items = Vec::with_capacity(count.min(cursor.remaining() / 3));
+    let mut items = Vec::with_capacity(count.min((cursor.bytes.len() - cursor.at) / 3));
     for _ in 0..count {
-        let Some(item) = reply(cursor, depth + 1)? else {
-            return Ok(None);
-        };
-        items.push(item);
+        items.push(reply(cursor, depth + 1)?);
     }
-    Ok(Some(match kind {
+    Ok(match kind {
         b'*' => Reply::Array(items),
         b'~' => Reply::Set(items),
         b'%' => Reply::Map(pairs(items)),
         b'|' => Reply::ByKey(pairs(items)),
-        _ if !items.len().is_multiple_of(2) => return Err(Malformed::new("odd number of replies in pairs")),
         _ => Reply::Pairs(pairs(items)),
-    }))
+    })
 }
 
 fn pairs(items: Vec<Reply>) -> Vec<(Reply, Reply)> {

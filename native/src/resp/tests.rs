@@ -30,7 +30,7 @@ fn a_request_is_an_array_of_bulks() {
 }
 
 #[test]
-fn invalid_requests_are_refused_at_once() {
+fn invalid_requests_are_refused() {
     for bytes in [
         &b"PING\r\n"[..],
         b"*0\r\n",
@@ -42,8 +42,8 @@ fn invalid_requests_are_refused_at_once() {
         b"*1\r\n$536870913\r\n",
         b"*1\r\n$1\r\nxy\r\n",
         b"*1\r\n$1\r\nx\rx",
-        b"*1\n",
-        b"*99999999999999999999999999999999999999999999999999999999999999999999",
+        b"*1\n$1\r\n",
+        b"*99999999999999999999999999999999999999999999999999999999999999999999\r\n",
         b"*1\rx",
     ] {
         assert!(parse_request(bytes).is_err(), "{}", bytes.escape_ascii());

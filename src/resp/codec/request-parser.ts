@@ -1,18 +1,14 @@
-/** Parses the requests of a Redis client: arrays of bulk strings, or inline commands. Errors have the text of Redis. */
+/**
+ * Buffers the input of a Redis client, and returns its requests: arrays of bulk strings, which native code parses, or
+ * inline commands. Errors have the text of Redis.
+ */
 import { limits } from '../../base/limits.ts';
+import { native } from '../../native/addon.ts';
 import { splitInline } from './inline.ts';
 import { ProtocolError } from './protocol-error.ts';
 
 const STAR = 0x2a;
-const DOLLAR = 0x24;
 const LINE_FEED = 0x0a;
-const CARRIAGE_RETURN = 0x0d;
-const ZERO = 0x30;
-const NINE = 0x39;
-const MINUS = 0x2d;
-const LINE_END_BYTES = 2;
-/** Enough for every valid length. */
-const DIGITS_MAX = 10;
 /** The limits of Redis for requests before authentication. */
 const ANONYMOUS_ARGUMENTS_MAX = 10;
 const ANONYMOUS_BULK_BYTES_MAX = 16_384;
@@ -22,10 +18,16 @@ const PIECE_BYTES = 64 * 1024;
 const MERGED_PIECES = 256;
 const NO_INPUT = Buffer.alloc(0);
 
-/** The largest argument, and the largest sum of the arguments of a request, that a parser accepts. */
-type SizeLimits = Readonly<Record<'respBulkBytesMax' | 'respRequestBytesMax', number>>;
+/** The positions in `scan`, which `native.scanRequest` describes. */
+const SCAN = { missing: 0, requestBytes: 1, bulkBytes: 2, end: 3, minBytes: 4, count: 5, bounds: 6 } as const;
+/** Shared by all parsers of this thread. A request with over 1,024 arguments takes several calls. */
+const scan = new Float64Array(SCAN.bounds + 2 * 1024);
 
-const ANY_SIZE: SizeLimits = { respBulkBytesMax: Infinity, respRequestBytesMax: Infinity };
+/** Limits for `native.scanRequest`. */
+const SIZES = [limits.respBulkBytesMax, limits.respRequestBytesMax];
+const ANONYMOUS_LIMITS = Float64Array.of(...SIZES, ANONYMOUS_ARGUMENTS_MAX, ANONYMOUS_BULK_BYTES_MAX);
+const CLIENT_LIMITS = Float64Array.of(...SIZES, Infinity, Infinity);
+const NO_LIMITS = new Float64Array(4).fill(Infinity);
 
 /**
  * Returns the arguments of requests that this program has encoded itself, as views of `resp`. The arguments of several
@@ -40,7 +42,7 @@ export function decodeArguments(resp: Buffer): Buffer[] {
 
 /** Like {@link decodeArguments}, but returns the arguments of each command separately. */
 export function decodeCommands(resp: Buffer): Buffer[][] {
-  const parser = new RequestParser(ANY_SIZE);
+  const parser = new RequestParser(NO_LIMITS);
   parser.push(resp);
   const commands: Buffer[][] = [];
   for (let argv = parser.next(); argv !== undefined; argv = parser.next()) commands.push(argv);
@@ -49,7 +51,7 @@ export function decodeCommands(resp: Buffer): Buffer[][] {
 
 /** The parser of a connection. */
 export class RequestParser {
-  readonly #sizeLimits: SizeLimits;
+  readonly #limits: Float64Array;
   #buffer: Buffer = NO_INPUT;
   /** Position of the first unread byte in `#buffer`. */
   #position = 0;
@@ -60,16 +62,15 @@ export class RequestParser {
   #newPieces = 0;
   /** Number of unread bytes that the next step needs at least. */
   #minBytes = 1;
-  /** The arguments that were read of the current request, and their final number. It is 0 between requests. */
+  /** The arguments that were read of the current request, and the number of the others. It is 0 between requests. */
   #argv: Buffer[] = [];
-  #argvLength = 0;
+  #missing = 0;
   #requestBytes = 0;
   /** Length of the current bulk string, or -1 if its header was not read yet. */
   #bulkBytes = -1;
-  #isAnonymous = false;
 
-  constructor(sizeLimits: SizeLimits = limits) {
-    this.#sizeLimits = sizeLimits;
+  constructor(sizeLimits = CLIENT_LIMITS) {
+    this.#limits = sizeLimits;
   }
 
   /** Bytes of input that are not parsed yet. */
@@ -111,8 +112,7 @@ export class RequestParser {
   offer<T extends { readonly bytes: number }>(
     take: (input: Buffer, start: number) => T | undefined,
   ): T | undefined {
-    if (this.#argvLength > 0 || !this.#hasMinBytes() || this.#buffer[this.#position] !== STAR)
-      return undefined;
+    if (this.#missing > 0 || !this.#hasMinBytes() || this.#buffer[this.#position] !== STAR) return undefined;
     const taken = take(this.#buffer, this.#position);
     if (taken === undefined) return undefined;
     this.#position += taken.bytes;
@@ -128,32 +128,48 @@ export class RequestParser {
    * @throws ProtocolError if it is invalid. The parser cannot be used any more.
    */
   next(isAnonymous = false): Buffer[] | undefined {
-    this.#isAnonymous = isAnonymous;
-    const argv = this.#readRequest();
+    let argv: Buffer[] | undefined;
+    while (argv === undefined && this.#hasMinBytes()) {
+      const isArray = this.#missing > 0 || this.#buffer[this.#position] === STAR;
+      argv = isArray ? this.#readArray(isAnonymous) : this.#readInline(isAnonymous);
+      // As in Redis, empty requests are ignored.
+      if (argv?.length === 0 && !isAnonymous) argv = undefined;
+    }
     this.#dropReadInput();
     return argv;
   }
 
-  #readRequest(): Buffer[] | undefined {
-    for (;;) {
-      if (!this.#hasMinBytes()) return undefined;
-      if (this.#argvLength > 0) {
-        if (!this.#readArgument()) return undefined;
-        if (this.#argv.length === this.#argvLength) return this.#take();
-      } else {
-        const argv = this.#readStart();
-        if (argv === undefined || argv.length > 0 || (this.#isAnonymous && this.#argvLength === 0))
-          return argv;
-      }
-    }
+  /** Reads the arguments in `#buffer`. Returns the request if it is complete. */
+  #readArray(isAnonymous: boolean): Buffer[] | undefined {
+    scan[SCAN.missing] = this.#missing;
+    scan[SCAN.requestBytes] = this.#requestBytes;
+    scan[SCAN.bulkBytes] = this.#bulkBytes;
+    const sizeLimits = isAnonymous ? ANONYMOUS_LIMITS : this.#limits;
+    const reason = native.scanRequest(this.#buffer, this.#position, sizeLimits, scan);
+    if (reason !== null) throw new ProtocolError(reason);
+    this.#missing = scan[SCAN.missing] as number;
+    this.#requestBytes = scan[SCAN.requestBytes] as number;
+    this.#bulkBytes = scan[SCAN.bulkBytes] as number;
+    this.#position = scan[SCAN.end] as number;
+    this.#minBytes = scan[SCAN.minBytes] as number;
+    const argv = this.#argv;
+    const end = SCAN.bounds + 2 * (scan[SCAN.count] as number);
+    for (let at = SCAN.bounds; at < end; at += 2) argv.push(this.#buffer.subarray(scan[at], scan[at + 1]));
+    // While the first line is incomplete, no argument is missing yet.
+    if (this.#missing > 0 || this.#minBytes > 1) return undefined;
+    this.#argv = [];
+    return argv;
   }
 
-  /** Reads the first line of a request, if it is complete. Returns its arguments, of which the header of an array has none. */
-  #readStart(): Buffer[] | undefined {
-    if (this.#buffer[this.#position] === STAR) return this.#readHeader() ? [] : undefined;
-    const line = this.#line(LINE_FEED, 'too big inline request');
-    if (line === undefined) return undefined;
-    if (!this.#isAnonymous) return splitInline(line);
+  /** Returns the arguments of an inline command, if its line is complete. */
+  #readInline(isAnonymous: boolean): Buffer[] | undefined {
+    const end = this.#buffer.indexOf(LINE_FEED, this.#position);
+    const line = this.#buffer.subarray(this.#position, end < 0 ? undefined : end);
+    if (line.length > limits.respLineBytesMax) throw new ProtocolError('too big inline request');
+    this.#minBytes = end < 0 ? line.length + 1 : 1;
+    if (end < 0) return undefined;
+    this.#position = end + 1;
+    if (!isAnonymous) return splitInline(line);
     // Unlike a bulk string, a line is read byte by byte. So all its arguments share the limit of one.
     if (line.length > ANONYMOUS_BULK_BYTES_MAX) throw new ProtocolError('unauthenticated bulk length');
     const argv = splitInline(line, ANONYMOUS_ARGUMENTS_MAX + 1);
@@ -187,102 +203,4 @@ export class RequestParser {
     this.#buffer = NO_INPUT;
     this.#position = 0;
   }
-
-  /** Sets `#minBytes`. Returns whether the bytes are already available. */
-  #require(bytes: number): boolean {
-    this.#minBytes = bytes;
-    return this.#hasMinBytes();
-  }
-
-  #readHeader(): boolean {
-    const line = this.#line(CARRIAGE_RETURN, 'too big mbulk count string');
-    if (line === undefined) return false;
-    const argv = lengthIn(line.subarray(1), limits.respRequestArgumentsMax);
-    if (argv === undefined) throw new ProtocolError('invalid multibulk length');
-    if (this.#isAnonymous && argv > ANONYMOUS_ARGUMENTS_MAX)
-      throw new ProtocolError('unauthenticated multibulk length');
-    // As in Redis, empty requests are ignored.
-    this.#argvLength = Math.max(argv, 0);
-    return true;
-  }
-
-  #readArgument(): boolean {
-    if (this.#bulkBytes < 0 && !this.#readBulkHeader()) return false;
-    const end = this.#position + this.#bulkBytes;
-    if (this.#buffer.length < end + LINE_END_BYTES) {
-      const more = this.#require(this.#bulkBytes + LINE_END_BYTES);
-      return more && this.#readArgument();
-    }
-    if (this.#buffer[end] !== CARRIAGE_RETURN || this.#buffer[end + 1] !== LINE_FEED) {
-      throw new ProtocolError('expected CRLF after a bulk');
-    }
-    this.#argv.push(this.#buffer.subarray(this.#position, end));
-    this.#position = end + LINE_END_BYTES;
-    this.#bulkBytes = -1;
-    this.#minBytes = 1;
-    return true;
-  }
-
-  #readBulkHeader(): boolean {
-    const kind = this.#buffer[this.#position] ?? 0;
-    if (kind !== DOLLAR) throw new ProtocolError(`expected '$', got '${printable(kind)}'`);
-    const line = this.#line(CARRIAGE_RETURN, 'too big bulk count string');
-    if (line === undefined) return false;
-    const length = lengthIn(line.subarray(1), this.#sizeLimits.respBulkBytesMax);
-    if (length === undefined || length < 0) throw new ProtocolError('invalid bulk length');
-    if (this.#isAnonymous && length > ANONYMOUS_BULK_BYTES_MAX)
-      throw new ProtocolError('unauthenticated bulk length');
-    this.#requestBytes += length;
-    if (this.#requestBytes > this.#sizeLimits.respRequestBytesMax) throw new ProtocolError('too big request');
-    this.#bulkBytes = length;
-    return true;
-  }
-
-  /** Reads a line, and returns it without its end. `lineEnd`: the first byte of the end. */
-  #line(lineEnd: number, tooBig: string): Buffer | undefined {
-    const start = this.#position;
-    const found = this.#buffer.indexOf(lineEnd, start);
-    const next = lineEnd === LINE_FEED ? found + 1 : found + LINE_END_BYTES;
-    if (found < 0 || next > this.#buffer.length) {
-      const unread = this.#buffer.length - start;
-      if (unread > limits.respLineBytesMax) throw new ProtocolError(tooBig);
-      return this.#require(unread + 1) ? this.#line(lineEnd, tooBig) : undefined;
-    }
-    if (found - start > limits.respLineBytesMax) throw new ProtocolError(tooBig);
-    if (lineEnd === CARRIAGE_RETURN && this.#buffer[found + 1] !== LINE_FEED) {
-      throw new ProtocolError('expected CRLF at the end of a line');
-    }
-    this.#position = next;
-    this.#minBytes = 1;
-    return this.#buffer.subarray(start, found);
-  }
-
-  #take(): Buffer[] {
-    const argv = this.#argv;
-    this.#argv = [];
-    this.#argvLength = 0;
-    this.#requestBytes = 0;
-    return argv;
-  }
-}
-
-/** Parses a length as Redis does. Returns -1 for negative numbers, and `undefined` if it is invalid or above `max`. */
-function lengthIn(digits: Buffer, max: number): number | undefined {
-  const negative = digits[0] === MINUS;
-  const first = negative ? 1 : 0;
-  const count = digits.length - first;
-  if (count < 1 || count > DIGITS_MAX || (digits[first] === ZERO && (negative || count > 1)))
-    return undefined;
-  let value = 0;
-  for (let i = first; i < digits.length; i++) {
-    const digit = digits[i] ?? 0;
-    if (digit < ZERO || digit > NINE) return undefined;
-    value = value * 10 + digit - ZERO;
-  }
-  if (negative) return -1;
-  return value <= max ? value : undefined;
-}
-
-function printable(byte: number): string {
-  return byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : ' ';
 }
