@@ -30,6 +30,8 @@ export type Argument = Bytes | number | bigint;
 export type ReplyValue =
   string | Buffer | number | bigint | null | HoldfastError | ReplyValue[] | ReplyMap | Set<ReplyValue>;
 export interface ReplyMap extends Map<ReplyValue, ReplyValue> {}
+/** Returns the value of the bulk string between `start` and `end`. */
+type BulkOf = (resp: Buffer, start: number, end: number) => string | Buffer;
 
 /** Version of the Redis protocol. */
 export type RespProtocol = 2 | 3;
@@ -242,6 +244,10 @@ export interface Native extends GeneratedExports, NativeTickets, NativeNonblocki
   keyFlagsOf(argv: readonly Argument[]): KeyFlag[][];
   /** Continues to parse a request. Returns the reason if it is invalid. See `native/src/binding/request_parser.rs`. */
   scanRequest(bytes: Uint8Array, at: number, limits: Float64Array, scan: Float64Array): string | null;
+  /** Decodes the reply at `start`. `bulkOf` makes Buffers and long strings. Throws a `RangeError` for invalid data. */
+  decodeReply(resp: Buffer, bytes: boolean, bulkOf: BulkOf, start: number): ReplyValue;
+  /** Like {@link decodeReply}, for consecutive aggregates of any type. Each one becomes an array. */
+  decodeMessages(resp: Buffer, bytes: boolean, bulkOf: BulkOf): ReplyValue[][];
   /** Converts a reply of the log to RESP. */
   transcodeReply(reply: Uint8Array, encoding: ReplyEncoding): Encoded;
   /**

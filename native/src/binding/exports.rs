@@ -4,7 +4,8 @@ use super::calls::deferred;
 use super::calls::handle::{Handle, Mode, registered};
 use super::calls::partial::KeyFilter;
 use super::command_table::{command_table, key_flags};
-use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element};
+use super::reply_decoder::{decode_messages, decode_reply};
+use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element, flag};
 use super::runtime::env::{make, remember, text, throw};
 use super::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use super::runtime::guard::caught;
@@ -54,15 +55,6 @@ where
 fn register(env: napi_env, [class, makers, is_main]: [napi_value; 3]) -> Outcome {
     remember(env, class, makers, flag(env, is_main, "isMain")?)?;
     undefined(env)
-}
-
-fn flag(env: napi_env, value: napi_value, name: &str) -> Result<bool, Failure> {
-    let mut is_true = false;
-    // SAFETY: an argument of the running call.
-    if unsafe { sys::napi_get_value_bool(env, value, &mut is_true) } != sys::Status::napi_ok {
-        return Err(Failure::Type(format!("{name} must be a boolean")));
-    }
-    Ok(is_true)
 }
 
 /// As [`registered`], for callers that may have attached before the keyspace was closed.
@@ -339,6 +331,8 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"slotsOf" slots;
         c"keysOf" request_keys;
         c"keyFlagsOf" key_flags;
+        c"decodeReply" decode_reply;
+        c"decodeMessages" decode_messages;
         c"transcodeReply" resp_reply::transcode;
         c"openWakeUpSocket" blocked_clients::open_wakeup_socket;
         c"readyWaiters" blocked_clients::ready_waiters;

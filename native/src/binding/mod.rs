@@ -25,6 +25,7 @@ mod partial;
 mod peer_socket;
 mod permissions;
 mod read_lease;
+mod reply_decoder;
 mod request_parser;
 mod runtime;
 #[cfg(feature = "simulator")]

@@ -12,12 +12,12 @@ mod reply;
 mod request;
 
 pub use line::{Cursor, Step, Stop};
-pub use reply::{Protocol, decode_reply, encode_reply};
+pub use reply::{Item, Protocol, decode_reply, encode_reply, read_count, read_item};
 pub use request::{Argv, Limits, RequestParser, encode_request, parse_request};
 
 /// Maximum number of arguments in a request.
 pub const REQUEST_ARGS_MAX: usize = 1024 * 1024;
-/// Maximum nesting of a decoded reply.
+/// Maximum nesting of a decoded reply. A script's reply has at most 100 levels.
 pub const REPLY_DEPTH_MAX: usize = 128;
 
 /// The result of a parser.

@@ -133,28 +133,68 @@ pub fn decode_reply(bytes: &[u8]) -> Result<Progress<Reply>, Malformed> {
     cursor.finish(reply)
 }
 
-fn reply(cursor: &mut Cursor<'_>, depth: usize) -> Step<Reply> {
+/// A reply without its elements. Strings are borrowed, so that the caller copies them only once.
+pub enum Item<'a> {
+    /// A reply of one line. A double is a [`Reply::Decimal`] whose digits are not checked yet.
+    Scalar(Reply),
+    /// A bulk string. A verbatim string keeps the prefix with its format.
+    Bulk(&'a [u8]),
+    /// The type byte of an aggregate, and the number of replies that follow. A pair counts as two.
+    Aggregate(u8, usize),
+}
+
+/// Reads the next item of a reply, inside of `depth` aggregates.
+///
+/// # Errors
+/// If the item is incomplete or invalid.
+pub fn read_item<'a>(cursor: &mut Cursor<'a>, depth: usize) -> Step<Item<'a>> {
     if depth > REPLY_DEPTH_MAX {
         return Err(malformed("too deeply nested"));
     }
-    Ok(match cursor.kind()? {
+    let scalar = match cursor.kind()? {
         b'+' => simple(line(cursor)?),
-        b'-' => Reply::Error(Status::Owned(String::from_utf8_lossy(line(cursor)?).into_owned())),
+        b'-' => Reply::Error(Status::Owned(text(line(cursor)?))),
         b':' => Reply::Int(cursor.integer(i64::MIN..=i64::MAX, TOO_BIG, "invalid integer")?),
-        b',' => double(line(cursor)?)?,
+        b',' => Reply::Decimal(text(line(cursor)?)),
         b'#' => match line(cursor)? {
             line @ (b"t" | b"f") => Reply::Bool(line == b"t"),
             _ => return Err(malformed("invalid boolean")),
         },
         b'_' if line(cursor)?.is_empty() => Reply::Null,
         b'_' => return Err(malformed("invalid null")),
-        b'$' => {
-            let length = cursor.integer(0..=STRING_BYTES_MAX as i64, TOO_BIG, "invalid bulk length")?;
-            Reply::bulk(cursor.bulk(length as usize)?)
-        }
-        kind @ (b'*' | b'~' | b'%' | b'>' | b'|') => aggregate(cursor, kind, depth)?,
+        // The `DUMP` of a large collection can exceed the limit for strings.
+        b'$' | b'=' => match cursor.integer(-1..=i64::MAX, TOO_BIG, "invalid bulk length")? {
+            -1 => Reply::Null,
+            length => return cursor.bulk(length as usize).map(Item::Bulk),
+        },
+        kind @ (b'*' | b'~' | b'%' | b'>' | b'|') => match (kind, read_count(cursor)?) {
+            (_, None) => Reply::NullArray,
+            (b'%' | b'|', Some(count)) => return Ok(Item::Aggregate(kind, 2 * count)),
+            (b'>', Some(count)) if count % 2 == 1 => return Err(malformed("odd number of replies in pairs")),
+            (_, Some(count)) => return Ok(Item::Aggregate(kind, count)),
+        },
         other => return Err(malformed(&format!("unknown type of reply: byte {other}"))),
-    })
+    };
+    Ok(Item::Scalar(scalar))
+}
+
+/// Reads the header of an aggregate of any type. Returns its length, or `None` for the null array.
+///
+/// # Errors
+/// If the header is incomplete or invalid.
+pub fn read_count(cursor: &mut Cursor<'_>) -> Step<Option<usize>> {
+    let min = if cursor.kind()? == b'*' { -1 } else { 0 };
+    let count = cursor.integer(min..=u32::MAX.into(), TOO_BIG, "invalid aggregate length")?;
+    Ok(usize::try_from(count).ok())
+}
+
+fn reply(cursor: &mut Cursor<'_>, depth: usize) -> Step<Reply> {
+    match read_item(cursor, depth)? {
+        Item::Scalar(Reply::Decimal(digits)) => double(digits),
+        Item::Scalar(reply) => Ok(reply),
+        Item::Bulk(bytes) => Ok(Reply::bulk(bytes)),
+        Item::Aggregate(kind, count) => aggregate(cursor, kind, count, depth),
+    }
 }
 
 fn line<'a>(cursor: &mut Cursor<'a>) -> Step<&'a [u8]> {
@@ -162,31 +202,26 @@ fn line<'a>(cursor: &mut Cursor<'a>) -> Step<&'a [u8]> {
 }
 
 /// A double. If [`format_double`] returns other digits, the reply keeps the original ones.
-fn double(line: &[u8]) -> Step<Reply> {
-    let value = float(line).map_err(|_| malformed("invalid double"))?;
-    if format_double(value).as_bytes() == line {
-        Ok(Reply::Double(value))
-    } else {
-        Ok(Reply::Decimal(String::from_utf8_lossy(line).into_owned()))
+fn double(digits: String) -> Step<Reply> {
+    match float(digits.as_bytes()) {
+        Ok(value) if format_double(value).as_bytes() == digits.as_bytes() => Ok(Reply::Double(value)),
+        Ok(_) => Ok(Reply::Decimal(digits)),
+        Err(_) => Err(malformed("invalid double")),
     }
+}
+
+fn text(line: &[u8]) -> String {
+    String::from_utf8_lossy(line).into_owned()
 }
 
 fn simple(line: &[u8]) -> Reply {
     match SIMPLE_TEXTS.into_iter().find(|text| text.as_bytes() == line) {
         Some(known) => Reply::Simple(known),
-        None => Reply::Line(String::from_utf8_lossy(line).into_owned()),
+        None => Reply::Line(text(line)),
     }
 }
 
-fn aggregate(cursor: &mut Cursor<'_>, kind: u8, depth: usize) -> Step<Reply> {
-    let min = if kind == b'*' { -1 } else { 0 };
-    let count = cursor.integer(min..=u32::MAX.into(), TOO_BIG, "invalid aggregate length")?;
-    let count = match (kind, count) {
-        (_, -1) => return Ok(Reply::NullArray),
-        (b'%' | b'|', _) => 2 * count as usize,
-        (b'>', _) if count % 2 == 1 => return Err(malformed("odd number of replies in pairs")),
-        _ => count as usize,
-    };
+fn aggregate(cursor: &mut Cursor<'_>, kind: u8, count: usize, depth: usize) -> Step<Reply> {
     // An element has at least three bytes, which limits the number of elements in the received data.
     let mut items = Vec::with_capacity(count.min((cursor.bytes.len() - cursor.at) / 3));
     for _ in 0..count {

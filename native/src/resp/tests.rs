@@ -106,7 +106,7 @@ fn damaged_replies_are_refused() {
         b":1.5\r\n",
         b",nan\r\n",
         b"_x\r\n",
-        b"$-1\r\n",
+        b"$-2\r\n",
         b"*-2\r\n",
         b"~-1\r\n",
         b">1\r\n:1\r\n",

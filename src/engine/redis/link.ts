@@ -12,7 +12,7 @@ import { replyTimers } from '../../net/reply-timers.ts';
 import { serverNameOf } from '../../net/tls.ts';
 import { type RedisAddress, redisLabel } from '../../resp/client/redis-address.ts';
 import { type ConnectLimits, failureOf, inTime } from '../../resp/client/redis-client.ts';
-import { errorOfLine, integer, tooLong } from '../../resp/codec/reply.ts';
+import { errorOfLine, integer, textOf } from '../../resp/codec/reply.ts';
 
 /** Idle time before TCP probes, by which blocked calls and subscriptions notice a dead server. */
 const KEEP_ALIVE_MS = 10_000;
@@ -162,10 +162,5 @@ export function decode(reply: unknown, bytes: boolean): ReplyValue {
   if (isError(reply)) return errorOfLine(reply.message);
   if (reply === null) return null;
   if (!Buffer.isBuffer(reply)) return integer(String(reply));
-  try {
-    return bytes ? reply : reply.toString();
-  } catch {
-    // Catch-all: only the conversion runs here, and each runtime has its own error for it.
-    throw tooLong(reply);
-  }
+  return bytes ? reply : textOf(reply);
 }

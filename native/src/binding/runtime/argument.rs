@@ -200,17 +200,25 @@ fn append_string(env: napi_env, value: napi_value, out: &mut Vec<u8>) -> Result<
     Ok(())
 }
 
-/// Appends the bytes of a Uint8Array or Buffer. Returns false for other values. Copies at once, because
-/// another thread may share the memory.
-fn append_array(env: napi_env, value: napi_value, out: &mut Vec<u8>) -> Result<bool, Failure> {
+/// Returns the memory of a Uint8Array or Buffer, and `None` for other values.
+pub fn byte_array(env: napi_env, value: napi_value) -> Option<*const [u8]> {
     let (mut kind, mut len, mut data) = (0, 0, ptr::null_mut());
     let (buffer, offset) = (ptr::null_mut(), ptr::null_mut());
     // SAFETY: `value` is an argument of the running call; what is not asked for is null.
     let status =
         unsafe { sys::napi_get_typedarray_info(env, value, &mut kind, &mut len, &mut data, buffer, offset) };
-    if status != sys::Status::napi_ok || kind != sys::TypedarrayType::uint8_array {
+    let data: *const u8 = if len == 0 { ptr::dangling() } else { data.cast() };
+    let is_bytes = status == sys::Status::napi_ok && kind == sys::TypedarrayType::uint8_array;
+    is_bytes.then_some(ptr::slice_from_raw_parts(data, len))
+}
+
+/// Appends the bytes of a Uint8Array or Buffer. Returns false for other values. Copies at once, because
+/// another thread may share the memory.
+fn append_array(env: napi_env, value: napi_value, out: &mut Vec<u8>) -> Result<bool, Failure> {
+    let Some(data) = byte_array(env, value) else {
         return Ok(false);
-    }
+    };
+    let len = data.len();
     if len > 0 {
         reserve(out, len)?;
         // SAFETY: `data` has `len` bytes, and `out` has capacity for them. If another thread changes a byte, the copy has the old or the new one.
@@ -238,6 +246,16 @@ fn append_number(env: napi_env, value: napi_value, out: &mut Vec<u8>, name: &str
     // SAFETY: as above; a string comes out.
     check(unsafe { sys::napi_coerce_to_string(env, value, &mut text) })?;
     append_string(env, text, out)
+}
+
+/// Reads a boolean.
+pub fn flag(env: napi_env, value: napi_value, name: &str) -> Result<bool, Failure> {
+    let mut is_true = false;
+    // SAFETY: an argument of the running call.
+    if unsafe { sys::napi_get_value_bool(env, value, &mut is_true) } != sys::Status::napi_ok {
+        return Err(Failure::Type(format!("{name} must be a boolean")));
+    }
+    Ok(is_true)
 }
 
 /// Reads a number.

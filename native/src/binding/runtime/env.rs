@@ -166,6 +166,11 @@ pub fn call_maker(env: napi_env, maker: Maker, arguments: &[napi_value]) -> Outc
             "the functions that make replies are not registered".into(),
         ));
     };
+    call_function(env, function, arguments)
+}
+
+/// Calls a function without `this`.
+pub fn call_function(env: napi_env, function: napi_value, arguments: &[napi_value]) -> Outcome {
     // SAFETY: `env` is the running call's.
     let nothing = make(|out| unsafe { sys::napi_get_undefined(env, out) })?;
     let (start, count) = (arguments.as_ptr(), arguments.len());

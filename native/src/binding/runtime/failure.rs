@@ -1,5 +1,6 @@
 //! Why a call of the addon fails. `env::throw` turns each kind into an exception.
 
+use crate::resp::Stop;
 use crate::status::Status;
 use napi_sys::napi_value;
 
@@ -21,6 +22,15 @@ pub enum Failure {
 impl From<Status> for Failure {
     fn from(status: Status) -> Failure {
         Failure::Refused(status)
+    }
+}
+
+impl From<Stop> for Failure {
+    fn from(stop: Stop) -> Failure {
+        match stop {
+            Stop::NeedMore(_) => Failure::Range("incomplete reply".into()),
+            Stop::Malformed(reason) => Failure::Range(reason),
+        }
     }
 }
 
