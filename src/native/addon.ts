@@ -63,6 +63,16 @@ export type HandleMode = 'plain' | 'local' | 'leased' | 'linearizable' | 'afterB
  */
 export type WaiterKind = 'list' | 'zset' | 'stream' | 'group';
 
+/** See `Wait` in `native/src/command/families/blocking.rs`. */
+export type NativeWait = [
+  kind: WaiterKind,
+  keysStart: number,
+  keysEnd: number,
+  timeoutMs: number,
+  groupAt: number | undefined,
+  minIdleMs: number | undefined,
+];
+
 /**
  * Functions for a keyspace, or for the shards of a store. The single commands read their arguments without
  * allocations.
@@ -250,6 +260,8 @@ export interface Native extends GeneratedExports, NativeTickets, NativeNonblocki
   decodeMessages(resp: Buffer, bytes: boolean, bulkOf: BulkOf): ReplyValue[][];
   /** Converts a reply of the log to RESP. */
   transcodeReply(reply: Uint8Array, encoding: ReplyEncoding): Encoded;
+  /** What a request waits for. `undefined` if it does not block, or is invalid. */
+  waitOf(argv: readonly Argument[]): NativeWait | undefined;
   /**
    * Opens a wake-up socket. Returns its id, and the file descriptor to read from. The caller must close the
    * descriptor.

@@ -334,6 +334,7 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"decodeReply" decode_reply;
         c"decodeMessages" decode_messages;
         c"transcodeReply" resp_reply::transcode;
+        c"waitOf" blocked_clients::wait_of;
         c"openWakeUpSocket" blocked_clients::open_wakeup_socket;
         c"readyWaiters" blocked_clients::ready_waiters;
         c"closeWakeUpSocket" blocked_clients::close_wakeup_socket;

@@ -9,7 +9,7 @@ pub enum Flag {
     Admin,
     /// Redis accepts the command while a script is busy.
     AllowBusy,
-    /// The command can block its client. It needs a parser in `src/commands/blocking/blocking-request.ts`.
+    /// The command can block its client. It needs a case in [`crate::command::wait_of`].
     Blocking,
     /// Redis calls the command fast: O(1) or O(log n). It has the ACL category `@fast` instead of `@slow`.
     Fast,

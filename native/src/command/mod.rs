@@ -41,6 +41,7 @@ pub use execute::{
     KeyList, execute, execute_by, execute_now, execute_resolved, find, grows, known, pops_nothing, resolve,
     writes,
 };
+pub use families::blocking::{Wait, wait_of};
 pub use families::rdb::{reload, restore_loaded};
 pub use families::stream::blocked_read;
 pub use inline::{is_inline, is_inline_script};

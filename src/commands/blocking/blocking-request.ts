@@ -1,10 +1,17 @@
 /**
- * Parses blocking requests: their keys, their timeout, and the request to run when a key may have elements.
+ * Describes blocking requests: their keys, their timeout, and the request to run when a key may have elements. Native code
+ * parses them with the functions that the commands use.
  */
 
 import { isUint8Array } from 'node:util/types';
 import { keptArguments } from '../../base/kept-bytes.ts';
-import type { Argument, ReplyValue, WaiterKind } from '../../native/addon.ts';
+import {
+  type Argument,
+  type NativeWait,
+  native,
+  type ReplyValue,
+  type WaiterKind,
+} from '../../native/addon.ts';
 import type { Request } from '../executor.ts';
 
 /** Runs another command for the blocked client. */
@@ -37,16 +44,10 @@ export interface BlockingRequest {
   resolveIds?(run: RunArgv): BlockingRequest | Promise<BlockingRequest>;
 }
 
-/** Redis refuses timeouts from this number of milliseconds on. */
-const TIMEOUT_MS_MAX = 2 ** 63;
 const CLAIM_PAUSES = { minMs: 100, maxMs: 1_000 };
-const DECIMAL = /^\+?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
 
 const text = (argument: Argument | undefined): string =>
   isUint8Array(argument) ? Buffer.from(argument).toString('latin1') : String(argument ?? '');
-
-const isOneOf = (argument: Argument | undefined, names: readonly string[]): boolean =>
-  names.includes(text(argument).toUpperCase());
 
 /** Returns {@link BlockingRequest.signature}. */
 function signatureOf({ command }: Request, others: readonly Argument[]): string {
@@ -56,80 +57,19 @@ function signatureOf({ command }: Request, others: readonly Argument[]): string 
   return JSON.stringify([command.name, ...marked]);
 }
 
-/** `undefined`: the timeout is invalid, and the command itself returns the error. */
-type Timeout = { readonly ms: number | undefined } | undefined;
-
-/** Parses a timeout in seconds. 0 means no timeout. */
-function secondsOf(argument: Argument | undefined): Timeout {
-  const decimal = text(argument);
-  const ms = Math.ceil(Number(decimal) * 1000);
-  if (!DECIMAL.test(decimal) || ms >= TIMEOUT_MS_MAX) return undefined;
-  return { ms: ms === 0 ? undefined : ms };
-}
-
-type Parser = (request: Request) => BlockingRequest | undefined;
-
-/** `NAME key [key ...] timeout`. */
-function keysThenTimeout(kind: WaiterKind): Parser {
-  return (request) => {
-    const { argv, command } = request;
-    const [name = '', ...keys] = argv;
-    const last = keys.pop();
-    const timeout = secondsOf(last);
-    if (timeout === undefined || last === undefined || keys.length === 0) return undefined;
-    const requestFor = (positions: readonly number[]): Request => {
-      return { argv: [name, ...pick(keys, positions), last], command };
-    };
-    return { kind, keys, signature: signatureOf(request, []), timeoutMs: timeout.ms, requestFor };
+/** `NAME key [key ...] [options] timeout`, or `NAME timeout numkeys key [key ...] options`. */
+function popRequest(request: Request, [kind, keysStart, keysEnd, timeoutMs]: NativeWait): BlockingRequest {
+  const { argv, command } = request;
+  const keys = argv.slice(keysStart, keysEnd);
+  const others = argv.slice(keysEnd);
+  const isCounted = keysStart > 1;
+  const signature = signatureOf(request, isCounted ? others : others.slice(0, -1));
+  const requestFor = (positions: readonly number[]): Request => {
+    const head = argv.slice(0, keysStart);
+    if (isCounted) head[keysStart - 1] = positions.length;
+    return { argv: [...head, ...positions.map((at) => keys[at] ?? ''), ...others], command };
   };
-}
-
-/** `NAME timeout numkeys key [key ...] end [COUNT count]`. */
-function countedKeys(kind: WaiterKind, ends: readonly string[]): Parser {
-  return (request) => {
-    const { argv, command } = request;
-    const [name = '', seconds = '', count = '', ...rest] = argv;
-    const timeout = secondsOf(seconds);
-    const keyCount = positiveOf(count);
-    if (timeout === undefined || keyCount === undefined || keyCount >= rest.length) return undefined;
-    const keys = rest.slice(0, keyCount);
-    const others = rest.slice(keyCount);
-    const [end, option, limit] = others;
-    const hasLimit = isOneOf(option, ['COUNT']) && positiveOf(limit) !== undefined;
-    const isComplete = rest.length === keyCount + (hasLimit ? 3 : 1);
-    if (!isOneOf(end, ends) || !isComplete) return undefined;
-    const requestFor = (positions: readonly number[]): Request => {
-      const tried = pick(keys, positions);
-      return { argv: [name, seconds, tried.length, ...tried, ...others], command };
-    };
-    return { kind, keys, signature: signatureOf(request, others), timeoutMs: timeout.ms, requestFor };
-  };
-}
-
-/** A request that moves an element between two lists. All attempts use the same request. */
-function move(timeoutAt: number, isComplete: (argv: readonly Argument[]) => boolean) {
-  return (request: Request): BlockingRequest | undefined => {
-    const [, source] = request.argv;
-    const timeout = secondsOf(request.argv[timeoutAt]);
-    if (timeout === undefined || source === undefined || !isComplete(request.argv)) return undefined;
-    const signature = signatureOf(
-      request,
-      request.argv.filter((_, at) => at > 1 && at !== timeoutAt),
-    );
-    return { kind: 'list', keys: [source], signature, timeoutMs: timeout.ms, requestFor: () => request };
-  };
-}
-
-/** Parses a timeout in milliseconds. 0 means no timeout. */
-function millisecondsOf(argument: Argument | undefined): Timeout {
-  const decimal = text(argument);
-  return /^\d{1,15}$/.test(decimal) ? { ms: Number(decimal) || undefined } : undefined;
-}
-
-/** Returns the number of arguments that an option of `XREAD` uses, including its name. */
-function optionLength(option: Argument | undefined): number {
-  if (isOneOf(option, ['GROUP'])) return 3;
-  return isOneOf(option, ['COUNT', 'BLOCK', 'CLAIM']) ? 2 : 1;
+  return { kind, keys, signature, timeoutMs: timeoutMs || undefined, requestFor };
 }
 
 /**
@@ -137,41 +77,27 @@ function optionLength(option: Argument | undefined): number {
  * log entry. An entry is therefore claimed up to a tenth of its idle time late, within these limits.
  */
 function claimPauseMs(minIdleMs: number): number {
-  return Math.min(Math.max(minIdleMs / 10 || 0, CLAIM_PAUSES.minMs), CLAIM_PAUSES.maxMs);
+  return Math.min(Math.max(minIdleMs / 10, CLAIM_PAUSES.minMs), CLAIM_PAUSES.maxMs);
 }
 
 /** `NAME [options] BLOCK milliseconds [options] STREAMS key [key ...] id [id ...]`. */
-function streams(kind: WaiterKind): Parser {
-  return (request) => {
-    const { argv } = request;
-    let timeout: Timeout;
-    let repeatMs: number | undefined;
-    let group: BlockingRequest['group'];
-    let at = 1;
-    for (; at < argv.length && !isOneOf(argv[at], ['STREAMS']); at += optionLength(argv[at])) {
-      const value = argv[at + 1];
-      if (isOneOf(argv[at], ['BLOCK'])) timeout = millisecondsOf(value);
-      if (isOneOf(argv[at], ['CLAIM'])) repeatMs = claimPauseMs(Number(text(value)));
-      if (isOneOf(argv[at], ['GROUP'])) group = isUint8Array(value) ? value : text(value);
-    }
-    const rest = argv.slice(at + 1);
-    if (timeout === undefined || rest.length === 0 || rest.length % 2 !== 0) return undefined;
-    const keys = rest.slice(0, rest.length / 2);
-    const ids = rest.slice(keys.length);
-    const signature = signatureOf(request, [...argv.slice(1, at), ...ids]);
-    const hasId = (symbol: string) => kind === 'stream' && ids.some((id) => text(id) === symbol);
-    const blocking = {
-      kind,
-      keys,
-      signature,
-      group,
-      readsLast: hasId('+'),
-      timeoutMs: timeout.ms,
-      repeatMs,
-      requestFor: () => request,
-    };
-    return hasId('$') ? { ...blocking, resolveIds: (run) => withLastIds(blocking, request, run) } : blocking;
+function streamRequest(request: Request, wait: NativeWait): BlockingRequest {
+  const [kind, keysStart, keysEnd, timeoutMs, groupAt, minIdleMs] = wait;
+  const { argv } = request;
+  const ids = argv.slice(keysEnd);
+  const group = groupAt === undefined ? undefined : argv[groupAt];
+  const hasId = (symbol: string) => kind === 'stream' && ids.some((id) => text(id) === symbol);
+  const blocking = {
+    kind,
+    keys: argv.slice(keysStart, keysEnd),
+    signature: signatureOf(request, [...argv.slice(1, keysStart - 1), ...ids]),
+    group: group === undefined || isUint8Array(group) ? group : String(group),
+    readsLast: hasId('+'),
+    timeoutMs: timeoutMs || undefined,
+    repeatMs: minIdleMs === undefined ? undefined : claimPauseMs(minIdleMs),
+    requestFor: () => request,
   };
+  return hasId('$') ? { ...blocking, resolveIds: (run) => withLastIds(blocking, request, run) } : blocking;
 }
 
 /** Replaces each `$` by the id of the stream's last entry. Returns a promise only if `run` does. */
@@ -214,25 +140,9 @@ function firstIdOf(entries: ReplyValue): Argument {
   return typeof id === 'string' || Buffer.isBuffer(id) ? id : '0-0';
 }
 
-const SIDES = ['LEFT', 'RIGHT'];
-const SCORE_ENDS = ['MIN', 'MAX'];
-
-const PARSERS: ReadonlyMap<string, Parser> = new Map([
-  ['blpop', keysThenTimeout('list')],
-  ['brpop', keysThenTimeout('list')],
-  ['bzpopmin', keysThenTimeout('zset')],
-  ['bzpopmax', keysThenTimeout('zset')],
-  ['blmpop', countedKeys('list', SIDES)],
-  ['bzmpop', countedKeys('zset', SCORE_ENDS)],
-  ['brpoplpush', move(3, () => true)],
-  ['xread', streams('stream')],
-  ['xreadgroup', streams('group')],
-  ['blmove', move(5, (argv) => isOneOf(argv[3], SIDES) && isOneOf(argv[4], SIDES))],
-]);
-
 /** Whether the command can block. */
-export function mayBlock({ name }: Request['command']): boolean {
-  return PARSERS.has(name);
+export function mayBlock({ flags }: Request['command']): boolean {
+  return flags.includes('blocking');
 }
 
 /**
@@ -240,21 +150,15 @@ export function mayBlock({ name }: Request['command']): boolean {
  * invalid: running it returns the error.
  */
 export function parseBlocking(request: Request): BlockingRequest | undefined {
-  const parse = PARSERS.get(request.command.name);
+  if (!mayBlock(request.command)) return undefined;
   // The caller may reuse its Buffers while the request waits.
-  return parse?.({ ...request, argv: keptArguments(request.argv) });
+  return inspectBlocking({ ...request, argv: keptArguments(request.argv) });
 }
 
 /** Like {@link parseBlocking}, but copies nothing, for a caller that does not keep the result. */
 export function inspectBlocking(request: Request): BlockingRequest | undefined {
-  return PARSERS.get(request.command.name)?.(request);
-}
-
-function positiveOf(argument: Argument | undefined): number | undefined {
-  const decimal = text(argument);
-  return /^[1-9]\d{0,14}$/.test(decimal) ? Number(decimal) : undefined;
-}
-
-function pick(keys: readonly Argument[], positions: readonly number[]): Argument[] {
-  return positions.map((at) => keys[at] ?? '');
+  const wait = mayBlock(request.command) ? native.waitOf(request.argv) : undefined;
+  if (wait === undefined) return undefined;
+  const [kind] = wait;
+  return kind === 'list' || kind === 'zset' ? popRequest(request, wait) : streamRequest(request, wait);
 }

@@ -4,7 +4,6 @@ import { promisify } from 'node:util';
 import { open, type Store } from 'holdfast';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { mayBlock } from '../../../dist/commands/blocking/blocking-request.js';
 import { native } from '../../../dist/native/addon.js';
 import { COMMANDS } from '../../../dist/resp-server/commands/connection-commands.js';
 import { CATALOG, serverCommandOf } from '../../../dist/resp-server/reference/catalog.js';
@@ -50,11 +49,6 @@ test('each command of the connection has an entry', () => {
     for (const path of [name, ...children.map((child) => `${name}|${child}`)])
       expect.soft(serverCommandOf(path).name).toBe(path.toLowerCase());
   }
-});
-
-test('exactly the rows with the flag for blocking have a parser for their wait', () => {
-  const rows = native.commandTable();
-  expect(rows.filter(mayBlock)).toEqual(rows.filter(({ flags }) => flags.includes('blocking')));
 });
 
 test('GETKEYSANDFLAGS reports that SET reads its key for IFEQ, as the ACL check assumes', async () => {

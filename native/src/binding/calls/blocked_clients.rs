@@ -8,7 +8,7 @@ use crate::binding::runtime::env::thread_state;
 use crate::binding::runtime::failure::{Failure, Outcome};
 use crate::binding::runtime::js::{array, boolean, bulk, integer, number, undefined};
 use crate::command::route::shard_of;
-use crate::command::{blocked_read, parse_database, pops_nothing, split_database};
+use crate::command::{self, blocked_read, parse_database, pops_nothing, split_database};
 use crate::keyspace::blocking::{Kind, NewEntries, Reason, WAITERS_MAX, WaiterId, WakeupSocket};
 use crate::keyspace::registry::Registered;
 use crate::platform::into_descriptor;
@@ -23,6 +23,14 @@ use std::slice;
 use std::sync::Arc;
 
 const NO_SOCKET: Failure = Failure::Condition("IO", "this thread has no wake-up socket with this id");
+
+/// The names of [`Kind`] in JavaScript, in its order.
+const KINDS: [(Kind, &[u8]); 4] = [
+    (Kind::List, b"list"),
+    (Kind::ZSet, b"zset"),
+    (Kind::Stream, b"stream"),
+    (Kind::Group, b"group"),
+];
 
 /// The blocked clients of a thread.
 #[derive(Default)]
@@ -43,6 +51,26 @@ impl Drop for BlockedClients {
 
 fn blocked_clients<'a>(env: napi_env) -> Result<&'a RefCell<BlockedClients>, Failure> {
     thread_state(env)
+}
+
+/// Returns a request's [`command::Wait`] as an array, which is faster to make than an object. Returns `undefined` if it
+/// has none, or if an argument cannot be read: the caller then runs the request, which reports the error.
+pub fn wait_of(env: napi_env, [argv]: [napi_value; 1]) -> Outcome {
+    let wait = Requests::with(|requests| {
+        requests.read(env, argv, "argv").ok()?;
+        command::wait_of(&requests.all_args())
+    });
+    let Some(wait) = wait else { return undefined(env) };
+    let optional = |n: Option<i64>| n.map_or_else(|| undefined(env), |n| number(env, n as f64));
+    let fields = [
+        bulk(env, KINDS[wait.kind as usize].1, true, false)?,
+        integer(env, wait.keys.start as i64)?,
+        integer(env, wait.keys.end as i64)?,
+        number(env, wait.timeout_ms)?,
+        optional(wait.group_at.map(|at| at as i64))?,
+        optional(wait.min_idle_ms)?,
+    ];
+    array(env, &fields, |&field| Ok(field))
 }
 
 /// Opens a wake-up socket. Returns its id and the descriptor of the end to read from, which the caller has to
@@ -177,16 +205,11 @@ pub fn waiter_count(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
 fn add_waiter(call: &Call<'_, 5>) -> Outcome {
     let env = call.env;
     let mut buffer = ArgBuffer::<16>::new();
-    let kind = match buffer.read(env, call.args[0], Accept::Bytes, "kind")? {
-        b"list" => Kind::List,
-        b"zset" => Kind::ZSet,
-        b"stream" => Kind::Stream,
-        b"group" => Kind::Group,
-        _ => {
-            return Err(Failure::Type(
-                "kind must be 'list', 'zset', 'stream' or 'group'".into(),
-            ));
-        }
+    let name = buffer.read(env, call.args[0], Accept::Bytes, "kind")?;
+    let Some(&(kind, _)) = KINDS.iter().find(|(_, known)| *known == name) else {
+        return Err(Failure::Type(
+            "kind must be 'list', 'zset', 'stream' or 'group'".into(),
+        ));
     };
     let mut requests = Requests::default();
     requests.read(env, call.args[1], "keys")?;

@@ -15,7 +15,7 @@ mod references;
 #[cfg(test)]
 mod tests;
 
-pub use read::blocked_read;
+pub use read::{blocked_read, wait_of};
 
 use crate::command::args::{int, is_option};
 use crate::command::row::*;

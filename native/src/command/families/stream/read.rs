@@ -5,8 +5,8 @@ use super::args::{claimed_reply, entry_reply, id, id_reply, no_key_or_group};
 use super::claim::claim_idle;
 use super::group::consume;
 use crate::command::args::{int, is_option};
-use crate::command::{Args, CommandResult, FoundKeys};
-use crate::keyspace::blocking::StreamRead;
+use crate::command::{Args, CommandResult, FoundKeys, Wait};
+use crate::keyspace::blocking::{Kind, StreamRead};
 use crate::keyspace::{Db, READ_BYTES_PER_STEP, SLOT_BYTES};
 use crate::reply::Reply;
 use crate::resp::encode_request;
@@ -47,8 +47,13 @@ pub fn keys(argv: Args<'_>) -> FoundKeys {
 }
 
 /// The parsed arguments of a request. The ids are parsed later.
+#[derive(Default)]
 pub struct Request<'a> {
     pub group: Option<(&'a [u8], &'a [u8])>,
+    /// The position of the group's name.
+    group_at: Option<usize>,
+    /// `BLOCK`. 0 means no timeout.
+    timeout_ms: Option<i64>,
     /// Maximum number of entries. 0 means no limit.
     count: usize,
     noack: bool,
@@ -60,19 +65,12 @@ pub struct Request<'a> {
 
 impl<'a> Request<'a> {
     pub fn parse(argv: Args<'a>, of_group: bool) -> Result<Request<'a>, Status> {
-        let mut request = Request {
-            group: None,
-            count: 0,
-            noack: false,
-            min_idle_ms: None,
-            keys: &[],
-            ids: &[],
-        };
+        let mut request = Request::default();
         let mut at = 1;
         while let Some(&arg) = argv.get(at) {
             let values = &argv[at + 1..];
             match values {
-                [value, ..] if is_option(arg, "BLOCK") => check_timeout(value)?,
+                [value, ..] if is_option(arg, "BLOCK") => request.timeout_ms = Some(timeout_ms(value)?),
                 [value, ..] if is_option(arg, "COUNT") => {
                     request.count = usize::try_from(int(value)?).unwrap_or(0);
                 }
@@ -86,6 +84,7 @@ impl<'a> Request<'a> {
                 [group, consumer, ..] if is_option(arg, "GROUP") => {
                     only_of_group("GROUP", of_group)?;
                     request.group = Some((*group, *consumer));
+                    request.group_at = Some(at + 1);
                 }
                 _ if is_option(arg, "NOACK") => {
                     only_of_group("NOACK", of_group)?;
@@ -121,6 +120,19 @@ impl<'a> Request<'a> {
     }
 }
 
+/// See [`crate::command::wait_of`].
+pub fn wait_of(argv: Args<'_>, kind: Kind) -> Option<Wait> {
+    let request = Request::parse(argv, kind == Kind::Group).ok()?;
+    let first_id = argv.len() - request.ids.len();
+    Some(Wait {
+        kind,
+        keys: first_id - request.keys.len()..first_id,
+        timeout_ms: request.timeout_ms? as f64,
+        group_at: request.group_at,
+        min_idle_ms: request.min_idle_ms,
+    })
+}
+
 fn limit_of(count: usize) -> usize {
     if count == 0 { usize::MAX } else { count }
 }
@@ -134,9 +146,9 @@ fn only_of_group(option: &str, of_group: bool) -> Result<(), Status> {
     )))
 }
 
-fn check_timeout(arg: &[u8]) -> Result<(), Status> {
+fn timeout_ms(arg: &[u8]) -> Result<i64, Status> {
     match int(arg) {
-        Ok(0..) => Ok(()),
+        Ok(ms @ 0..) => Ok(ms),
         Ok(_) => Err(Status::Text("ERR timeout is negative")),
         Err(_) => Err(Status::Text("ERR timeout is not an integer or out of range")),
     }
