@@ -1,27 +1,33 @@
 //! Unnamed memory that several processes map, and the passing of its descriptor over a Unix domain socket. Only Linux
 //! has this. `unshared_memory.rs` replaces this file on other systems.
 
+use super::borrow_file;
+use rustix::fs::{self, FallocateFlags, MemfdFlags, SealFlags};
+use rustix::io::Errno;
+use rustix::net::{
+    self, AddressFamily, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, ReturnFlags,
+    SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketAddrUnix, SocketFlags, SocketType,
+};
 use std::fs::File;
-use std::io::{self, ErrorKind};
-use std::mem::{size_of_val, zeroed};
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::io::{self, ErrorKind, IoSlice, IoSliceMut};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::ptr::{self, NonNull};
 use std::sync::OnceLock;
 
 /// The most descriptors in one message: one for each shard.
 const DESCRIPTORS_MAX: usize = 64;
-/// Room for the control message with these descriptors, in words for its alignment.
-type Control = [u64; 2 + DESCRIPTORS_MAX / 2];
+const CONTROL_BYTES: usize = rustix::cmsg_space!(ScmRights(DESCRIPTORS_MAX));
 const TEXT_BYTES_MAX: usize = 512;
+/// The size of `sun_path`, without the terminating zero.
+const PATH_BYTES_MAX: usize = 107;
 /// If a process could shrink the memory, the others would get `SIGBUS`.
-const SEALS: i32 = libc::F_SEAL_SHRINK | libc::F_SEAL_GROW | libc::F_SEAL_SEAL;
+const SEALS: SealFlags = SealFlags::SHRINK.union(SealFlags::GROW).union(SealFlags::SEAL);
 
-fn checked<T: PartialOrd + Default>(result: T, call: &str) -> io::Result<T> {
-    if result >= T::default() {
-        return Ok(result);
-    }
-    let error = io::Error::last_os_error();
-    Err(io::Error::new(error.kind(), format!("{call}: {error}")))
+/// Adds the name of the system call to its error.
+fn in_call<T>(call: &str, result: Result<T, impl Into<io::Error>>) -> io::Result<T> {
+    let named = |error: io::Error| io::Error::new(error.kind(), format!("{call}: {error}"));
+    result.map_err(|error| named(error.into()))
 }
 
 /// A mapping of a sealed memfd. Unlike a file in the data directory, it never waits for a file system.
@@ -41,22 +47,16 @@ unsafe impl Sync for SharedMemory {}
 impl SharedMemory {
     /// Creates `size` bytes of zeroes.
     pub fn create(size: usize) -> io::Result<SharedMemory> {
-        let flags = libc::MFD_CLOEXEC | libc::MFD_ALLOW_SEALING;
-        // SAFETY: the name is a C string. Old C libraries have no function for this call.
-        let create =
-            |flags: u32| unsafe { libc::syscall(libc::SYS_memfd_create, c"holdfast".as_ptr(), flags) };
+        let flags = MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING;
         // Kernels before 6.3 do not know the flag, and hardened later ones require it.
-        let descriptor = checked(create(flags | libc::MFD_NOEXEC_SEAL), "memfd_create")
-            .or_else(|_| checked(create(flags), "memfd_create"))? as i32;
-        // SAFETY: the descriptor is new.
-        let file = unsafe { File::from_raw_fd(descriptor) };
+        let created = fs::memfd_create(c"holdfast", flags | MemfdFlags::NOEXEC_SEAL)
+            .or_else(|_| fs::memfd_create(c"holdfast", flags));
+        let file = File::from(in_call("memfd_create", created)?);
         file.set_len(size as u64)?;
-        // SAFETY: both calls take only numbers.
-        unsafe {
-            // Without this, a lack of memory would be a `SIGBUS` at the first store.
-            checked(libc::fallocate(descriptor, 0, 0, size as _), "fallocate")?;
-            checked(libc::fcntl(descriptor, libc::F_ADD_SEALS, SEALS), "fcntl")?;
-        }
+        // Without this, a lack of memory would be a `SIGBUS` at the first store.
+        let allocated = fs::fallocate(&file, FallocateFlags::empty(), 0, size as u64);
+        in_call("fallocate", allocated)?;
+        in_call("fcntl", fs::fcntl_add_seals(&file, SEALS))?;
         let mut memory = SharedMemory::map(&file, size)?;
         memory.file = Some(file);
         Ok(memory)
@@ -64,14 +64,15 @@ impl SharedMemory {
 
     fn map(file: &File, size: usize) -> io::Result<SharedMemory> {
         let (descriptor, access) = (file.as_raw_fd(), libc::PROT_READ | libc::PROT_WRITE);
-        // SAFETY: this call takes only numbers.
-        let seals = checked(unsafe { libc::fcntl(descriptor, libc::F_GET_SEALS) }, "fcntl")?;
-        if seals & SEALS != SEALS || file.metadata()?.len() != size as u64 {
+        let seals = in_call("fcntl", fs::fcntl_get_seals(file))?;
+        if !seals.contains(SEALS) || file.metadata()?.len() != size as u64 {
             return Err(io::Error::other("it has the layout of another release"));
         }
         // SAFETY: a new mapping does not affect others.
         let start = unsafe { libc::mmap(ptr::null_mut(), size, access, libc::MAP_SHARED, descriptor, 0) };
-        checked(-i32::from(start == libc::MAP_FAILED), "mmap")?;
+        if start == libc::MAP_FAILED {
+            return in_call("mmap", Err(io::Error::last_os_error()));
+        }
         Ok(SharedMemory {
             start: NonNull::new(start.cast()).expect("the system does not map address 0"),
             size,
@@ -98,36 +99,18 @@ impl Drop for SharedMemory {
     }
 }
 
-fn message_of(part: &mut libc::iovec, control: &mut Control) -> libc::msghdr {
-    // SAFETY: zeroes are a valid `msghdr`, which has private padding with musl.
-    let mut message: libc::msghdr = unsafe { zeroed() };
-    (message.msg_iov, message.msg_iovlen) = (part, 1);
-    message.msg_controllen = size_of_val(control) as _;
-    message.msg_control = control.as_mut_ptr().cast();
-    message
-}
-
 /// Sends `memories` and `text`, which must not be empty, over a connected socket. Never blocks.
 pub fn send_memories(socket: i32, text: &str, memories: &[&SharedMemory]) -> io::Result<()> {
     let files = memories.iter().filter_map(|memory| memory.file.as_ref());
-    let descriptors = Vec::from_iter(files.map(File::as_raw_fd).take(DESCRIPTORS_MAX));
-    let mut part = libc::iovec {
-        iov_base: text.as_ptr().cast_mut().cast(),
-        iov_len: text.len().min(TEXT_BYTES_MAX),
-    };
-    let (mut control, bytes) = ([0; _], size_of_val(&descriptors[..]) as u32);
-    let mut message = message_of(&mut part, &mut control);
-    // SAFETY: `control` has room for the header and the descriptors, and the kernel only reads `text`.
-    unsafe {
-        let header = libc::CMSG_FIRSTHDR(&message);
-        ((*header).cmsg_level, (*header).cmsg_type) = (libc::SOL_SOCKET, libc::SCM_RIGHTS);
-        (*header).cmsg_len = libc::CMSG_LEN(bytes) as _;
-        let data = libc::CMSG_DATA(header).cast();
-        ptr::copy_nonoverlapping(descriptors.as_ptr(), data, descriptors.len());
-        message.msg_controllen = libc::CMSG_SPACE(bytes) as _;
-        let flags = libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL;
-        checked(libc::sendmsg(socket, &message, flags), "sendmsg").map(drop)
-    }
+    let descriptors = Vec::from_iter(files.map(File::as_fd).take(DESCRIPTORS_MAX));
+    let mut space = [MaybeUninit::uninit(); CONTROL_BYTES];
+    let mut control = SendAncillaryBuffer::new(&mut space);
+    control.push(SendAncillaryMessage::ScmRights(&descriptors));
+    let parts = [IoSlice::new(&text.as_bytes()[..text.len().min(TEXT_BYTES_MAX)])];
+    // SAFETY: the calling thread owns the socket, so it stays open during this call.
+    let socket = in_call("sendmsg", unsafe { borrow_file(socket) })?;
+    let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
+    in_call("sendmsg", net::sendmsg(&*socket, &parts, &mut control, flags)).map(drop)
 }
 
 /// A connection on which another process calls [`send_memories`] once. No method blocks.
@@ -137,23 +120,14 @@ pub struct MemoryReceiver(OwnedFd);
 impl MemoryReceiver {
     /// Connects to the socket at `path`. Fails if its backlog is full, where `UnixStream::connect` would block.
     pub fn connect(path: &str) -> io::Result<MemoryReceiver> {
-        // SAFETY: zeroes are a valid address.
-        let mut address: libc::sockaddr_un = unsafe { zeroed() };
-        address.sun_family = libc::AF_UNIX as _;
-        if path.len() >= address.sun_path.len() {
+        if path.len() > PATH_BYTES_MAX {
             return Err(ErrorKind::InvalidFilename.into());
         }
-        for (to, byte) in address.sun_path.iter_mut().zip(path.bytes()) {
-            *to = byte as _;
-        }
-        let kind = libc::SOCK_STREAM | libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
-        // SAFETY: the descriptor is new, and `address` outlives the call.
-        unsafe {
-            let socket = OwnedFd::from_raw_fd(checked(libc::socket(libc::AF_UNIX, kind, 0), "socket")?);
-            let (start, bytes) = ((&raw const address).cast(), size_of_val(&address) as _);
-            checked(libc::connect(socket.as_raw_fd(), start, bytes), "connect")?;
-            Ok(MemoryReceiver(socket))
-        }
+        let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
+        let created = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None);
+        let socket = in_call("socket", created)?;
+        in_call("connect", net::connect(&socket, &SocketAddrUnix::new(path)?))?;
+        Ok(MemoryReceiver(socket))
     }
 
     /// The descriptor of the connection.
@@ -163,46 +137,29 @@ impl MemoryReceiver {
 
     /// Returns the text, and maps the memories, which must have `size` bytes. `None` if nothing has arrived yet.
     pub fn receive(&self, size: usize) -> io::Result<Option<(String, Vec<SharedMemory>)>> {
-        let (mut text, mut control) = ([0; TEXT_BYTES_MAX], [0; _]);
-        let mut part = libc::iovec {
-            iov_base: text.as_mut_ptr().cast(),
-            iov_len: text.len(),
+        let mut text = [0; TEXT_BYTES_MAX];
+        let mut space = [MaybeUninit::uninit(); CONTROL_BYTES];
+        // Closes the descriptors that are still in it when it is dropped.
+        let mut control = RecvAncillaryBuffer::new(&mut space);
+        let parts = &mut [IoSliceMut::new(&mut text)];
+        let received = match net::recvmsg(&self.0, parts, &mut control, RecvFlags::CMSG_CLOEXEC) {
+            Err(Errno::WOULDBLOCK) => return Ok(None),
+            result => in_call("recvmsg", result)?,
         };
-        let mut message = message_of(&mut part, &mut control);
-        // SAFETY: the buffers of `message` outlive the call.
-        let received = unsafe { libc::recvmsg(self.0.as_raw_fd(), &mut message, libc::MSG_CMSG_CLOEXEC) };
-        let length = match checked(received, "recvmsg") {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(None),
-            result => result? as usize,
-        };
-        // SAFETY: `recvmsg` has filled `message`.
-        let files = unsafe { files_in(&message) };
-        if length == 0 {
+        if received.bytes == 0 {
             return Err(io::Error::other("the connection was closed"));
         }
-        if message.msg_flags & libc::MSG_CTRUNC != 0 {
+        if received.flags.contains(ReturnFlags::CTRUNC) {
             return Err(io::Error::other("this process may open no more descriptors"));
         }
-        let memories = files.iter().map(|file| SharedMemory::map(file, size));
-        let text = String::from_utf8_lossy(&text[..length]).into_owned();
-        Ok(Some((text, memories.collect::<io::Result<_>>()?)))
-    }
-}
-
-/// Takes the descriptors of a message.
-///
-/// # Safety
-/// `recvmsg` has filled `message`, and nothing else owns its descriptors.
-unsafe fn files_in(message: &libc::msghdr) -> Vec<File> {
-    // SAFETY: the kernel has written the header, and as many descriptors as its length says.
-    unsafe {
-        let header = libc::CMSG_FIRSTHDR(message);
-        if header.is_null() || (*header).cmsg_type != libc::SCM_RIGHTS {
-            return Vec::new();
-        }
-        let count = ((*header).cmsg_len as u32 - libc::CMSG_LEN(0)) as usize / size_of::<i32>();
-        let descriptors = std::slice::from_raw_parts(libc::CMSG_DATA(header).cast(), count);
-        descriptors.iter().map(|&one| File::from_raw_fd(one)).collect()
+        let memories = match control.drain().next() {
+            Some(RecvAncillaryMessage::ScmRights(descriptors)) => descriptors
+                .map(|descriptor| SharedMemory::map(&descriptor.into(), size))
+                .collect::<io::Result<_>>()?,
+            _ => Vec::new(),
+        };
+        let text = String::from_utf8_lossy(&text[..received.bytes]).into_owned();
+        Ok(Some((text, memories)))
     }
 }
 
@@ -267,17 +224,11 @@ mod tests {
     }
 
     /// Returns memory that sends a memfd with only these `seals`.
-    fn sealed_with(seals: i32) -> SharedMemory {
-        let flags = libc::MFD_CLOEXEC | libc::MFD_ALLOW_SEALING;
-        // SAFETY: the name is a C string, and the descriptor is new.
-        let file = unsafe {
-            let created = libc::syscall(libc::SYS_memfd_create, c"test".as_ptr(), flags);
-            File::from_raw_fd(checked(created, "memfd_create").unwrap() as i32)
-        };
+    fn sealed_with(seals: SealFlags) -> SharedMemory {
+        let flags = MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING;
+        let file = File::from(fs::memfd_create(c"test", flags).unwrap());
         file.set_len(SIZE as u64).unwrap();
-        // SAFETY: this call takes only numbers.
-        let result = unsafe { libc::fcntl(file.as_raw_fd(), libc::F_ADD_SEALS, seals) };
-        assert_eq!(result, 0);
+        fs::fcntl_add_seals(&file, seals).unwrap();
         let mut memory = SharedMemory::create(SIZE).unwrap();
         memory.file = Some(file);
         memory
@@ -390,10 +341,10 @@ mod tests {
         for bad in [
             SharedMemory::create(SIZE - 1).unwrap(),
             SharedMemory::create(SIZE + 1).unwrap(),
-            sealed_with(0),
-            sealed_with(SEALS & !libc::F_SEAL_SHRINK),
-            sealed_with(SEALS & !libc::F_SEAL_GROW),
-            sealed_with(SEALS & !libc::F_SEAL_SEAL),
+            sealed_with(SealFlags::empty()),
+            sealed_with(SEALS - SealFlags::SHRINK),
+            sealed_with(SEALS - SealFlags::GROW),
+            sealed_with(SEALS - SealFlags::SEAL),
         ] {
             let error = pass("text", &[&good, &bad, &good]).unwrap_err();
             assert_eq!(error.to_string(), "it has the layout of another release");
