@@ -16,8 +16,8 @@ mod tests;
 
 use crate::structure::buffer::Buffer;
 use crate::structure::element::Element;
-use entry::{Body, back_length_size, body_size, read_back_length, read_entry, skip_size, write_entry};
-pub use entry::{canonical_int, entry_size, packed_form};
+use entry::{Body, body_size, skip_size, write_entry};
+pub use entry::{back_length_size, canonical_int, entry_size, packed_form, read_back_length, read_entry};
 
 const HEADER: usize = 6;
 const END: u8 = 0xFF;

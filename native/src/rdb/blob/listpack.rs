@@ -1,7 +1,8 @@
 //! Listpacks: `bytes:u32 count:u16 entries 0xff`. Each entry ends with its own length, to allow reading
 //! backwards.
 
-use super::{Entries, Fault, array, check_count, check_frame, i24, part};
+use super::{BEYOND_END, Entries, Fault, array, check_count, check_frame, part};
+use crate::structure::listpack::{back_length_size, read_back_length, read_entry};
 use crate::value::Element;
 
 const HEADER_BYTES: usize = 6;
@@ -24,66 +25,16 @@ impl<'a> Listpack<'a> {
         })
     }
 
-    /// Returns the length of the entry without its back-length, and its content.
-    fn entry(&self) -> Result<(usize, Element<'a>), Fault> {
-        let (blob, at) = (self.blob, self.at);
-        let first = blob[at];
-        let text = |header: usize, length: usize| {
-            Ok((header + length, Element::Bytes(part(blob, at + header, length)?)))
-        };
-        match first {
-            0..=0x7f => Ok((1, Element::Int(i64::from(first)))),
-            0x80..=0xbf => text(1, usize::from(first & 63)),
-            0xc0..=0xdf => {
-                let bits = i16::from(first & 31) << 8 | i16::from(array::<1>(blob, at + 1)?[0]);
-                Ok((2, Element::Int(i64::from(bits << 3 >> 3))))
-            }
-            0xe0..=0xef => text(
-                2,
-                usize::from(first & 15) << 8 | usize::from(array::<1>(blob, at + 1)?[0]),
-            ),
-            0xf0 => text(5, u32::from_le_bytes(array(blob, at + 1)?) as usize),
-            0xf1 => Ok((
-                3,
-                Element::Int(i64::from(i16::from_le_bytes(array(blob, at + 1)?))),
-            )),
-            0xf2 => Ok((4, Element::Int(i24(array(blob, at + 1)?)))),
-            0xf3 => Ok((
-                5,
-                Element::Int(i64::from(i32::from_le_bytes(array(blob, at + 1)?))),
-            )),
-            0xf4 => Ok((9, Element::Int(i64::from_le_bytes(array(blob, at + 1)?)))),
-            _ => Fault::new(at, format!("reserved entry encoding 0x{first:02x}")),
+    /// Returns why [`read_entry`] has refused the next entry, with the position of the part that is incomplete.
+    #[cold]
+    fn refusal<T>(&self) -> Result<T, Fault> {
+        let rest = &self.blob[self.at..];
+        match rest[0] {
+            first @ 0xf5.. => Fault::new(self.at, format!("reserved entry encoding 0x{first:02x}")),
+            0xe0..=0xef => Fault::new(self.at + 2, BEYOND_END),
+            0xf0 if rest.len() >= 5 => Fault::new(self.at + 5, BEYOND_END),
+            _ => Fault::new(self.at + 1, BEYOND_END),
         }
-    }
-}
-
-/// Returns the number of entries, or `None` if the listpack is invalid.
-pub fn count_entries(blob: &[u8]) -> Option<u64> {
-    let mut list = Listpack::new(blob).ok()?;
-    while let Some(length) = list.length() {
-        list.skip(length).ok()?;
-    }
-    list.next_entry().ok()?.is_none().then_some(list.seen)
-}
-
-impl Listpack<'_> {
-    /// Returns the length of the entry without its back-length, or `None` if its header is invalid.
-    #[inline]
-    fn length(&self) -> Option<usize> {
-        let (blob, at) = (self.blob, self.at);
-        Some(match *blob.get(at)? {
-            0..=0x7f => 1,
-            first @ 0x80..=0xbf => 1 + usize::from(first & 63),
-            0xc0..=0xdf => 2,
-            first @ 0xe0..=0xef => 2 + (usize::from(first & 15) << 8 | usize::from(*blob.get(at + 1)?)),
-            0xf0 => 5 + u32::from_le_bytes(array(blob, at + 1).ok()?) as usize,
-            0xf1 => 3,
-            0xf2 => 4,
-            0xf3 => 5,
-            0xf4 => 9,
-            _ => return None,
-        })
     }
 
     /// Skips an entry, and checks that its back-length equals `length`.
@@ -94,12 +45,12 @@ impl Listpack<'_> {
         if length < 128 && self.blob.get(end) == Some(&(length as u8)) && end + 1 < self.blob.len() {
             self.at = end + 1;
         } else {
-            let mut expected = [0; 5];
-            let expected = back_length(length, &mut expected);
-            if part(self.blob, end, expected.len() + 1)?[..expected.len()] != *expected {
+            let size = back_length_size(length);
+            part(self.blob, end, size + 1)?;
+            if read_back_length(self.blob, end + size) != Some((length, size)) {
                 return Fault::new(end, "back-length that is not the entry's length");
             }
-            self.at = end + expected.len();
+            self.at = end + size;
         }
         self.seen += 1;
         Ok(())
@@ -116,7 +67,9 @@ impl<'a> Entries<'a> for Listpack<'a> {
             check_count(declared, self.seen, self.at)?;
             return Ok(None);
         }
-        let (length, element) = self.entry()?;
+        let Some((element, length)) = read_entry(&self.blob[self.at..]) else {
+            return self.refusal();
+        };
         self.skip(length)?;
         Ok(Some(element))
     }
@@ -126,21 +79,13 @@ impl<'a> Entries<'a> for Listpack<'a> {
     }
 }
 
-/// Encodes a back-length: groups of seven bits, the highest first. All bytes except the first have the high
-/// bit set.
-fn back_length(length: usize, buffer: &mut [u8; 5]) -> &[u8] {
-    // The format defines these limits. 16383 and 2097151 would fit into fewer bytes.
-    let count = match length {
-        0..=127 => 1,
-        128..16_383 => 2,
-        16_383..2_097_151 => 3,
-        2_097_151..268_435_455 => 4,
-        _ => 5,
-    };
-    for (i, byte) in buffer[..count].iter_mut().enumerate() {
-        *byte = (length >> (7 * (count - 1 - i))) as u8 & 127 | if i == 0 { 0 } else { 128 };
+/// Returns the number of entries, or `None` if the listpack is invalid.
+pub fn count_entries(blob: &[u8]) -> Option<u64> {
+    let mut list = Listpack::new(blob).ok()?;
+    while let Some((_, length)) = read_entry(&blob[list.at..]) {
+        list.skip(length).ok()?;
     }
-    &buffer[..count]
+    list.next_entry().ok()?.is_none().then_some(list.seen)
 }
 
 #[cfg(test)]
@@ -217,21 +162,20 @@ mod tests {
 
     #[test]
     fn refuses_inconsistent_listpacks() {
-        assert!(read(&pack(1, &[0x01, 2])).is_err(), "back-length");
-        assert!(read(&pack(1, &[0xf5, 1])).is_err(), "reserved encoding");
-        assert!(
-            read(&pack(1, &[0xf0, 0xff, 0xff, 0xff, 0xff, 5])).is_err(),
-            "length beyond the end"
-        );
-        assert!(read(&pack(0, &[0xff])).is_err(), "early end mark");
-    }
-
-    #[test]
-    fn back_length_borders() {
-        let size = |length| back_length(length, &mut [0; 5]).len();
-        assert_eq!(
-            [127, 128, 16_382, 16_383, 2_097_150, 2_097_151].map(size),
-            [1, 2, 2, 3, 3, 4]
-        );
+        let wrong_back_length = "back-length that is not the entry's length";
+        for (entry, at, reason) in [
+            (&[0x01, 2][..], 7, wrong_back_length),
+            (&[0x01, 0x81], 7, wrong_back_length),
+            (&[0x01], 7, BEYOND_END),
+            (&[0x85, b'x'], 7, BEYOND_END),
+            (&[0xe0, 9, b'x'], 8, BEYOND_END),
+            (&[0xf0, 1], 7, BEYOND_END),
+            (&[0xf0, 0xff, 0xff, 0xff, 0xff, 5], 11, BEYOND_END),
+            (&[0xf4, 1, 2], 7, BEYOND_END),
+            (&[0xf5, 1], 6, "reserved entry encoding 0xf5"),
+            (&[0xff], 6, "end mark before the end"),
+        ] {
+            assert_eq!(read(&pack(1, entry)), Fault::new(at, reason), "{entry:x?}");
+        }
     }
 }

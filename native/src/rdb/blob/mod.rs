@@ -12,6 +12,8 @@ pub use zipmap::Zipmap;
 
 use crate::value::Element;
 
+const BEYOND_END: &str = "entry reaches beyond the end";
+
 /// An error, and its position in the blob.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Fault {
@@ -43,7 +45,7 @@ fn part(blob: &[u8], at: usize, count: usize) -> Result<&[u8], Fault> {
     let end = at.checked_add(count).filter(|end| *end <= blob.len());
     match end {
         Some(end) => Ok(&blob[at..end]),
-        None => Fault::new(at, "entry reaches beyond the end"),
+        None => Fault::new(at, BEYOND_END),
     }
 }
 

@@ -36,7 +36,7 @@ pub fn packed_form(text: &[u8]) -> Element<'_> {
 }
 
 /// Returns the size of the back-length. Redis uses limits one below the powers of two.
-pub(super) fn back_length_size(n: usize) -> usize {
+pub fn back_length_size(n: usize) -> usize {
     match n {
         0..=127 => 1,
         128..16383 => 2,
@@ -155,7 +155,8 @@ pub(super) fn skip_size(bytes: &[u8]) -> Option<usize> {
 }
 
 /// Returns the first element in `bytes`, and its size without the back-length. `None` if it is invalid.
-pub(super) fn read_entry(bytes: &[u8]) -> Option<(Element<'_>, usize)> {
+#[inline]
+pub fn read_entry(bytes: &[u8]) -> Option<(Element<'_>, usize)> {
     let first = *bytes.first()?;
     let string = |head: usize, len: usize| {
         let data = bytes.get(head..head.checked_add(len)?)?;
@@ -188,7 +189,7 @@ pub(super) fn read_entry(bytes: &[u8]) -> Option<(Element<'_>, usize)> {
 }
 
 /// Returns the size of the entry that ends at `end` without its back-length, and the size of the back-length.
-pub(super) fn read_back_length(bytes: &[u8], end: usize) -> Option<(usize, usize)> {
+pub fn read_back_length(bytes: &[u8], end: usize) -> Option<(usize, usize)> {
     let mut body = 0;
     for i in 0..5 {
         let byte = *bytes.get(end.checked_sub(1 + i)?)?;
