@@ -1110,7 +1110,9 @@ export interface NativeShardLog extends NativeLog {
   takeAbandoned(): Array<NativeAbandoned>;
   /** X2: takes the outcomes of the requests in a loaded snapshot from its sessions, and follows its clocks. */
   snapshotLoaded(now: number, time: NativeGroupTime): void;
-  /** The entry that was being executed is applied, with these outcomes. */
+  /** Finishes the entry on the apply thread, which must have ended. */
+  collectEntry(now: number): void;
+  /** Only for a stepped log, whose host executes the entries. */
   finishEntry(now: number, outcomes?: Uint8Array | undefined | null): void;
   /** D6: whether the last applied entry is a comparison. */
   isAtComparison(): boolean;
@@ -1504,6 +1506,16 @@ export interface GeneratedExports {
   machineTakeDemand(id: number): boolean;
   /** Returns the number of linearizable reads since the state machine was created. */
   machineReads(id: number): Required<ReadCounts>;
+  /**
+   * Continues to parse an array of bulk strings at position `at`. Returns the reason if it is invalid, or exceeds a limit.
+   * 
+   * `limits` has the fields of `Limits` after `countMin`, in their order.
+   * 
+   * `scan` begins with the parser's state, which the call updates: the number of missing arguments, the bytes of the
+   * request so far, and the length of the next argument or -1. The results follow: the position after the parsed input,
+   * the bytes that the next call needs from there, the number of new arguments, and the start and end of each one.
+   */
+  scanRequest(bytes: Uint8Array, at: number, limits: Float64Array, scan: Float64Array): string | null;
   /**
    * Creates a state machine with an empty keyspace and returns the id of the keyspace. With `sibling`, it shares the
    * memory limit of that state machine. `collections` replaces the default limits of collection encodings. The state

@@ -5,9 +5,7 @@ use super::breaks::Break;
 use super::{
     Condition, Entry, EntryId, EntryKind, Fault, Index, Machine, Ms, Reader, ShardLog, Term, invariant,
 };
-use crate::heap;
 use crate::state_machine::{PayloadHeader, SessionId};
-use std::borrow::Cow;
 
 #[derive(Debug, Default)]
 enum State {
@@ -92,7 +90,7 @@ impl<M: Machine> ShardLog<M> {
             self.applying.started = Some((index, entry));
             self.applying.state = State::Executing(session);
             if let Some(outcomes) = outcomes {
-                self.finish_entry(now, outcomes.into_bytes().into())?;
+                self.finish_entry(now, outcomes.into_bytes())?;
             }
             if self.can_apply() && is_late() {
                 break;
@@ -109,8 +107,16 @@ impl<M: Machine> ShardLog<M> {
         }
     }
 
+    /// Finishes the entry on the apply thread if that thread is done with it. Returns whether it was.
+    pub fn collect_entry(&mut self, now: Ms) -> Result<bool, Fault> {
+        let Some(outcomes) = self.machine.collect()? else {
+            return Ok(false);
+        };
+        self.finish_entry(now, outcomes.into_bytes()).map(|()| true)
+    }
+
     /// Called when the state machine has finished an entry. Only now may the leader announce its commit (rule R6).
-    pub fn finish_entry(&mut self, now: Ms, outcomes: Cow<'_, [u8]>) -> Result<(), Fault> {
+    pub fn finish_entry(&mut self, now: Ms, outcomes: Vec<u8>) -> Result<(), Fault> {
         let State::Executing(session) = std::mem::take(&mut self.applying.state) else {
             return invariant(false, "only an entry that was started is finished");
         };
@@ -120,10 +126,6 @@ impl<M: Machine> ShardLog<M> {
         let index = self.entries.applied();
         if let Some(entry) = self.entry(index).filter(|entry| self.concerns_driver(entry)) {
             self.applying.reported_term = entry.term;
-            let outcomes = match outcomes {
-                Cow::Owned(bytes) => bytes,
-                Cow::Borrowed(bytes) => heap::copy(bytes),
-            };
             self.applying.state = State::Paused(session, outcomes);
             return Ok(());
         }

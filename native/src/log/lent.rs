@@ -134,10 +134,8 @@ impl<M: Machine> Logs<M> {
             let Some(log) = self.shard_mut(shard) else {
                 continue;
             };
-            match log.machine.collect()? {
-                Some(outcomes) => log.finish_entry(now, outcomes.into_bytes().into())?,
-                None if log.applying.executing().is_some() => self.executing.push_back(shard),
-                None => {}
+            if !log.collect_entry(now)? && log.applying.executing().is_some() {
+                self.executing.push_back(shard);
             }
         }
         Ok(())

@@ -30,8 +30,8 @@ pub trait Machine {
     fn begin_term(&mut self, first: EntryId, data: &[u8]) -> Result<(), Fault>;
 
     /// Applies the next entry, and returns the results of its requests from `own`, this process's client session.
-    /// Without a payload, only the applied index advances. Returns `None` if execution continues on another thread; the
-    /// driver then calls [`ShardLog::finish_entry`](super::ShardLog::finish_entry). `commit` is the commit index.
+    /// Without a payload, only the applied index advances. Returns `None` if execution continues on another thread; the driver
+    /// or a borrower then calls [`ShardLog::collect_entry`](super::ShardLog::collect_entry). `commit` is the commit index.
     fn apply(
         &mut self,
         index: Index,
@@ -40,7 +40,7 @@ pub trait Machine {
         own: SessionId,
     ) -> Result<Option<Outcomes>, Fault>;
 
-    /// Returns the results of the entry that another thread was executing, once it has finished. Only used during a loan.
+    /// Returns the results of the entry that another thread was executing, once it has finished.
     fn collect(&mut self) -> Result<Option<Outcomes>, Fault>;
 
     /// Marks the keys that an entry can change as dirty, so that this follower does not serve them under its read lease

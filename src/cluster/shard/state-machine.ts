@@ -66,9 +66,9 @@ export class StateMachine {
     this.awaitEnd(false, onEnd);
   }
 
-  /** Passes the offloaded entry's outcomes to the log, which marks it applied. Throws if an invariant is broken. */
+  /** Lets the log collect the offloaded entry's outcomes, and mark it applied. Throws if an invariant is broken. */
   finishEntry(now: Milliseconds): void {
-    this.log?.native.finishEntry(now, native.machineCollect(this.id) ?? undefined);
+    this.log?.native.collectEntry(now);
   }
 
   /**

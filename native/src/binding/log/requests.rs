@@ -1,7 +1,7 @@
 //! The commands that the driver of a shard gives to its log: about requests, the group clock and the state machine.
 
 use super::super::runtime::guard::Refused;
-use super::super::state_machine::GroupTime;
+use super::super::state_machine::{FAULTED, GroupTime};
 use super::copied;
 use super::raft::{ShardLog, integers, malformed};
 use crate::log::frames::parse_proposal;
@@ -158,10 +158,17 @@ impl ShardLog {
         self.attempt(|log| log.snapshot_loaded(now, time.into()))
     }
 
-    /// The entry that was being executed is applied, with these outcomes.
+    /// Finishes the entry on the apply thread, which must have ended.
+    #[napi(catch_unwind)]
+    pub fn collect_entry(&self, now: f64) -> Result<(), Refused> {
+        let has_ended = self.attempt(|log| log.collect_entry(now))?;
+        has_ended.ok_or_else(|| Refused::new(FAULTED, "no entry has been executed".to_string()))
+    }
+
+    /// Only for a stepped log, whose host executes the entries.
     #[napi(catch_unwind)]
     pub fn finish_entry(&self, now: f64, outcomes: Option<&[u8]>) -> Result<(), Refused> {
-        self.attempt(|log| log.finish_entry(now, outcomes.unwrap_or_default().into()))
+        self.attempt(|log| log.finish_entry(now, outcomes.unwrap_or_default().to_vec()))
     }
 
     /// D6: whether the last applied entry is a comparison.
