@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { closeSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { sleep } from '../base/timers.ts';
 import { hideFromGit } from '../disk/directory-lock.ts';
-import { enterDataDirectory, fileError } from '../disk/durable-file.ts';
+import { enterDataDirectory, fileError, writeAll } from '../disk/durable-file.ts';
 import { lockUnlessTaken } from '../native/file-lock.ts';
 import { OPEN_OR_CREATE } from '../platform/files.ts';
 import { openPrivateSync } from '../platform/private-files.ts';
@@ -31,7 +31,7 @@ export async function storedToken(dir: string, name = TOKEN_FILE): Promise<strin
     while (!lockUnlessTaken(fd)) await sleep(LOCK_RETRY_MS);
     const stored = readFileSync(fd, 'utf8').trimEnd();
     const token = stored || randomToken();
-    if (stored === '') writeSync(fd, `${token}\n`, 0);
+    if (stored === '') writeAll(fd, `${token}\n`, 0);
     return token;
   } catch (error) {
     throw fileError('use', file, error);

@@ -1,4 +1,4 @@
-import { closeSync, ftruncateSync, openSync, readdirSync, writeSync } from 'node:fs';
+import { closeSync, ftruncateSync, openSync, readdirSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { threadId } from 'node:worker_threads';
@@ -20,6 +20,7 @@ import {
   movedError,
   type OpenFile,
   replaceFile,
+  writeAll,
 } from './durable-file.ts';
 import { refuseForeignFiles } from './foreign-files.ts';
 import { shardDirectory } from './identity.ts';
@@ -169,7 +170,7 @@ export class DirectoryLock {
   /** Returns false on a full disk, where a store must still be able to start. */
   #ask(note: string): boolean {
     try {
-      writeSync(this.#file.fd, QUESTION, Buffer.byteLength(note));
+      writeAll(this.#file.fd, QUESTION, Buffer.byteLength(note));
     } catch (error) {
       if (shortageOf(error) !== undefined) return false;
       throw fileError('write', this.#file.path, error);
@@ -375,7 +376,7 @@ function openFile(dir: string, path: string, open: () => number): OpenFile {
 function writeNote(fd: number, note: string): void {
   try {
     ftruncateSync(fd);
-    writeSync(fd, note, 0);
+    writeAll(fd, note, 0);
   } catch (error) {
     logBug(error);
   }

@@ -20,10 +20,11 @@ import { fsyncDirectorySync, isSameFile, renameSync, statIfPresent, userId } fro
 import { checkDataDirectory } from '../platform/ownership.ts';
 import { mkdirPrivateSync, openPrivateSync } from '../platform/private-files.ts';
 
-/** Writes all of `bytes` at `position`. */
-export function writeAll(fd: number, bytes: Uint8Array, position: number): void {
+/** Writes all of `content` at `position`, or with null at the file's own position. A bare `writeSync` may write only a part. */
+export function writeAll(fd: number, content: string | Uint8Array, position: number | null = null): void {
+  const bytes = typeof content === 'string' ? Buffer.from(content) : content;
   for (let done = 0; done < bytes.length;)
-    done += writeSync(fd, bytes, done, bytes.length - done, position + done);
+    done += writeSync(fd, bytes, done, bytes.length - done, position === null ? null : position + done);
 }
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -247,7 +248,7 @@ export function replaceFile(path: string, content: string | Uint8Array): void {
   try {
     const fd = openPrivateSync(temporary, 'w');
     try {
-      writeAll(fd, Buffer.from(content), 0);
+      writeAll(fd, content);
       fsyncSync(fd);
     } finally {
       closeSync(fd);

@@ -1,9 +1,9 @@
 /** The name that a data directory keeps for a discovered process without the option `name`. */
-import { closeSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openPrivateSync } from '../platform/private-files.ts';
 import { hideFromGit } from './directory-lock.ts';
-import { enterDataDirectory, fileError, unlessCorrupt } from './durable-file.ts';
+import { enterDataDirectory, fileError, unlessCorrupt, writeAll } from './durable-file.ts';
 import { readName } from './identity.ts';
 
 const fileName = 'name';
@@ -37,7 +37,7 @@ export function firstProposal(path: string, madeUp: string): string {
   const fd = openPrivateSync(path, 'a');
   try {
     // The first line break ends whatever a power failure has left in the file.
-    if (read() === undefined) writeSync(fd, `\n${madeUp}\n`);
+    if (read() === undefined) writeAll(fd, `\n${madeUp}\n`);
     return read() ?? madeUp;
   } finally {
     closeSync(fd);

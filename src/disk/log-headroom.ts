@@ -3,13 +3,12 @@
  * store's own snapshots and its rescue file are exempt, because they free or protect the log.
  */
 import { type BigIntStats, statSync } from 'node:fs';
-import { stat, statfs } from 'node:fs/promises';
+import { type FileHandle, stat, statfs } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { HoldfastError } from '../base/errors.ts';
 import { codeOf } from '../base/kinds.ts';
 import { limits } from '../base/limits.ts';
 import { native } from '../native/addon.ts';
-import { type Writable, writeAll } from '../platform/new-file.ts';
 import { isDataDirectory } from '../platform/ownership.ts';
 import { blockBytesIn, freeBytesIn } from './durable-file.ts';
 
@@ -64,7 +63,7 @@ export class Headroom {
  * @param finalPath - Where a temporary file will end up, for the error.
  */
 export function writerWithHeadroom(
-  file: Writable,
+  file: FileHandle,
   path: string,
   finalPath = path,
 ): (bytes: Uint8Array) => Promise<void> {
@@ -72,7 +71,7 @@ export function writerWithHeadroom(
   return async (bytes) => {
     headroom ??= await Headroom.at(path);
     if (!(await headroom.allows(bytes.length))) throw headroom.error(finalPath);
-    await writeAll(file, bytes);
+    await file.writeFile(bytes);
   };
 }
 

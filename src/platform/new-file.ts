@@ -76,16 +76,3 @@ export async function ofFile<T>(path: string, operation: () => Promise<T>): Prom
     throw ioError(cause, path);
   }
 }
-
-/** The part of a `FileHandle` that {@link writeAll} needs. */
-export interface Writable {
-  write(bytes: Uint8Array, offset: number, length: number): Promise<{ readonly bytesWritten: number }>;
-}
-
-/** Writes all bytes. A single `write` may write only a part. */
-export async function writeAll(file: Writable, bytes: Uint8Array): Promise<void> {
-  for (let written = 0; written < bytes.length;) {
-    const { bytesWritten } = await file.write(bytes, written, bytes.length - written);
-    written += bytesWritten;
-  }
-}

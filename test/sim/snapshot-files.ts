@@ -7,7 +7,7 @@ import {
   readSync,
   renameSync,
   rmSync,
-  writeSync,
+  writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
 import { ioError } from '../../src/base/errors.ts';
@@ -164,10 +164,10 @@ export class VirtualSnapshotFiles implements SnapshotIo {
           buffer,
           bytesRead: readSync(descriptor, buffer, offset, length, position),
         })),
-      write: (bytes, offset, length) =>
-        this.#work(length, () => {
+      writeFile: (bytes) =>
+        this.#work(bytes.length, () => {
           this.#disk.checkSpace();
-          return { bytesWritten: writeSync(descriptor, bytes, offset, length) };
+          writeFileSync(descriptor, bytes);
         }),
       sync: () => this.#work(0, () => fsyncSync(descriptor)),
       close: async () => {

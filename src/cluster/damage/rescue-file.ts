@@ -14,7 +14,7 @@ import { fileError, isPresent, newerFormat } from '../../disk/durable-file.ts';
 import { EARLIER_RESCUE, RESCUE_FILE, type StoredIdentity } from '../../disk/identity.ts';
 import { native } from '../../native/addon.ts';
 import { fsyncDirectory, NO_LINKS, removeLeftover, rename } from '../../platform/files.ts';
-import { ofFile, writeAll } from '../../platform/new-file.ts';
+import { ofFile } from '../../platform/new-file.ts';
 import { openPrivate, openPrivateSync } from '../../platform/private-files.ts';
 import type { EntryId } from '../../raft/types.ts';
 
@@ -162,7 +162,7 @@ async function writeChunks(chunks: Chunks, path: string): Promise<void> {
   try {
     let unsyncedBytes = 0;
     for await (const chunk of chunks) {
-      await writeAll(file, chunk);
+      await file.writeFile(chunk);
       unsyncedBytes += chunk.length;
       if (unsyncedBytes < SYNC_BYTES) continue;
       unsyncedBytes = 0;

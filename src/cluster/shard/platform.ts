@@ -7,7 +7,6 @@ import type { VersionRange } from '../../disk/entry-version.ts';
 import { removedPath } from '../../disk/snapshot-files.ts';
 import { type NativeLogs, native } from '../../native/addon.ts';
 import { fsyncDirectory, rename, unlinkOpenFile } from '../../platform/files.ts';
-import type { Writable } from '../../platform/new-file.ts';
 import { openPrivate } from '../../platform/private-files.ts';
 import { directoryId } from '../../platform/system.ts';
 import { Rules } from '../../raft/rules.ts';
@@ -21,7 +20,7 @@ import { StateMachine } from '../shard/state-machine.ts';
 import type { ShardTimings } from '../timings.ts';
 
 /** An open snapshot file. */
-export interface OpenFile extends Writable {
+export interface OpenFile {
   stat(): Promise<{ readonly size: number }>;
   read(
     buffer: Buffer,
@@ -29,6 +28,8 @@ export interface OpenFile extends Writable {
     length: number,
     position: number,
   ): Promise<{ readonly buffer: Buffer; readonly bytesRead: number }>;
+  /** Writes all bytes at the current position. */
+  writeFile(bytes: Uint8Array): Promise<void>;
   sync(): Promise<void>;
   close(): Promise<void>;
 }

@@ -6,7 +6,7 @@
  * stale. A visitor (rule W9) neither publishes, compares nor records options, and any open process replaces it.
  */
 
-import { closeSync, existsSync, readdirSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { backoffMs } from '../../base/backoff.ts';
@@ -22,7 +22,7 @@ import {
   shapeOf,
   string,
 } from '../../base/json-shape.ts';
-import { replaceFile } from '../../disk/durable-file.ts';
+import { replaceFile, writeAll } from '../../disk/durable-file.ts';
 import {
   destructiveOptions,
   differingOptions,
@@ -386,7 +386,7 @@ export class OptionWatch {
     if (this.isPublished) return;
     attempt(() => {
       const fd = openPrivateSync(this.ownFile, 'w');
-      attempt(() => writeSync(fd, JSON.stringify(this.#own)));
+      attempt(() => writeAll(fd, JSON.stringify(this.#own)));
       closeSync(fd);
     });
   }

@@ -4,7 +4,6 @@ import { attempt, logBug } from '../../base/bugs.ts';
 import { within } from '../../base/wait.ts';
 import { listSnapshots, type SnapshotFile } from '../../disk/snapshot-files.ts';
 import type { SnapshotOffer } from '../../net/codec/snapshot-codec.ts';
-import { writeAll } from '../../platform/new-file.ts';
 import type { Watched } from '../../rdb/index.ts';
 import type { SnapshotsDeps } from './snapshot-deps.ts';
 import type { SnapshotState } from './snapshot-store.ts';
@@ -79,7 +78,7 @@ function fileDraft({ store, machine, clock }: DraftDeps, { entryId }: SnapshotOf
   return {
     write: async (bytes) => {
       const file = await opening;
-      await writeAll(file, bytes);
+      await file.writeFile(bytes);
       unsyncedBytes += bytes.length;
       if (unsyncedBytes < SYNC_BYTES) return;
       const mayRunAhead = unsyncedBytes < SYNC_BYTES_MAX;
