@@ -263,13 +263,21 @@ describe('permissions', () => {
 
   test('a waiting feed receives no change after it has lost its permission', async () => {
     const { store, admin, app } = await setUp();
-    const [position] = (await ask(app, 'HOLDFAST.CHANGES app:*')) as string[];
-    using client = await RawClient.connect(store.respAddress);
-    client.send(`AUTH app pw\r\n${request('HOLDFAST.CHANGES', 'app:*', String(position))}QUIT\r\n`);
-    await client.bytes(5);
-    await ask(admin, 'ACL SETUSER app resetkeys');
-    await store.set('app:secret', 1);
-    expect(await client.rest()).not.toContain('secret');
+    /** Returns the replies to a request that waits while the user gets `rule`, and a key then changes. */
+    const repliesAfter = async (rule: string): Promise<string> => {
+      await ask(admin, 'ACL SETUSER app ~app:*');
+      const [position] = (await ask(app, 'HOLDFAST.CHANGES app:*')) as string[];
+      using client = await RawClient.connect(store.respAddress);
+      client.send(`AUTH app pw\r\n${request('HOLDFAST.CHANGES', 'app:*', String(position))}QUIT\r\n`);
+      expect(await client.bytes(5)).toBe('+OK\r\n');
+      await ask(admin, `ACL SETUSER app ${rule}`);
+      await store.set('app:secret', 1);
+      return await client.rest();
+    };
+    // On a slow machine, the request can stop waiting too early, and return an empty page.
+    const retries = { timeout: 4_000 };
+    await expect.poll(() => repliesAfter('~other:*'), retries).toContain('app:secret');
+    await expect.poll(() => repliesAfter('resetkeys'), retries).toBe(`-${NO_KEY}\r\n+OK\r\n`);
   });
 
   test('one selector must allow a command and all its prefixes', async () => {

@@ -1,9 +1,12 @@
 /** Blocking calls on any peer of a cluster, including across leader changes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HoldfastError, type Store } from 'holdfast';
-import { describe, expect, test } from 'vitest';
-import { TestCluster } from '../../support/cluster.ts';
+import { HoldfastError, open, type Store } from 'holdfast';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { freeAddress, TestCluster } from '../../support/cluster.ts';
 import { repetitions } from '../../support/effort.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
+
+const SOON = { timeout: 20_000 };
 
 const item = (popped: { item: string } | null): string | undefined => popped?.item;
 
@@ -126,16 +129,32 @@ describe('a blocked caller', { timeout: 60_000 }, () => {
     expect(await refused).toBe('CROSSSLOT');
   });
 
-  test('is served by data that arrives in a snapshot', { timeout: 60_000 }, async () => {
-    await using cluster = await TestCluster.open({ durable: true, snapshotLogBytes: 64 * 1024 });
-    const [follower] = await cluster.followers();
-    await cluster.stop(follower?.name ?? '');
-    const leader = await cluster.leader();
-    for (let i = 0; i < 20; i++) await leader.set(`fill${i}`, 'x'.repeat(32 * 1024));
-    const back = await cluster.start(follower?.name ?? '');
-    const popped = back.blpop('q');
+  test('is served by data that arrives in a snapshot', async () => {
+    const listen = await freeAddress();
+    const proxy = await TcpProxy.open(listen);
+    onTestFinished(() => proxy.close());
+    const peers = { a: proxy.address };
+    await using leader = await open({ name: 'a', peers, listen, snapshotLogBytes: 64 * 1024 });
+    await using replica = await open({ name: 'r', peers, replica: true });
+    const loads = async () => (await replica.metrics()).cluster?.snapshotLoad.count ?? Number.NaN;
+    const loadsBefore = await loads();
+    const popped = replica.blpop('q');
+    await waiting(replica);
+
+    // Every connection's first chunk contains the empty string.
+    proxy.block('');
     await leader.rpush('q', 'a');
+    // The leader keeps some entries before its newest snapshot, so several snapshots have to follow the push.
+    const shard = async () => (await leader.status()).shards[0];
+    for (let round = 0; round < 3; round++) {
+      await leader.set('fill', 'x'.repeat(256 * 1024));
+      const applied = (await shard())?.applied ?? Number.NaN;
+      await expect.poll(async () => (await shard())?.snapshotIndex, SOON).toBeGreaterThanOrEqual(applied);
+    }
+    proxy.unblock();
+
     expect(await popped).toEqual({ key: 'q', item: 'a' });
+    expect(await loads()).toBe(loadsBefore + 1);
   });
 });
 
