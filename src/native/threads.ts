@@ -1,4 +1,4 @@
-/** Starts the worker threads of holdfast. `test/repo/tidy.test.ts` keeps other code from starting any. */
+/** Starts the worker threads of holdfast. `tools/lint/threads.grit` keeps other code from starting any. */
 import { getDefaultResultOrder } from 'node:dns';
 import { getDefaultAutoSelectFamily, getDefaultAutoSelectFamilyAttemptTimeout } from 'node:net';
 import { Worker, type WorkerOptions } from 'node:worker_threads';

@@ -1,7 +1,7 @@
 /**
  * Creates the files and directories that contain data. Only their owner can read them: a local user with a snapshot
  * needs no password, and a library cannot ask the application to change its umask. A file or directory that exists
- * keeps its mode, so an operator can share it on purpose. A symbolic link is never opened (rule I8). `test/repo/tidy.test.ts` keeps
+ * keeps its mode, so an operator can share it on purpose. A symbolic link is never opened (rule I8). `tools/lint/public-files.grit` keeps
  * other code from creating any file.
  */
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * Tells the operating systems apart, and reads what only some of them offer. `test/repo/tidy.test.ts` keeps code outside of this
+ * Tells the operating systems apart, and reads what only some of them offer. `tools/lint/platforms.grit` keeps code outside of this
  * folder from asking for the platform.
  */
 import { createHash, randomBytes } from 'node:crypto';

@@ -1,11 +1,10 @@
-/** Source rules that no linter checks. Each rule comes with an example that breaks it. */
+/** Source rules that `biome.jsonc` cannot express, mostly because they resolve paths or read Rust. Each rule comes with an example that breaks it. */
 import { describe, expect, test } from 'vitest';
 import { catchAlls } from './tidy/handlers.ts';
 import {
   addonLoaders,
   folderCycles,
   importDirections,
-  importsAcrossThreads,
   mixedBuilds,
   nodeApiUses,
   privateImports,
@@ -16,24 +15,7 @@ import {
 } from './tidy/imports.ts';
 import { CHOOSERS, partialModeImports } from './tidy/partial-imports.ts';
 import { uncheckedSkips } from './tidy/skips.ts';
-import {
-  changedErrors,
-  clockReads,
-  handMadeWaits,
-  htmlFromText,
-  machinePaths,
-  messageSearches,
-  outsidePaths,
-  packedVariables,
-  platformUses,
-  preloadedThreads,
-  publicFiles,
-  realmChecks,
-  registryAddresses,
-  replaceableTimers,
-  uncodedErrors,
-  vagueCodes,
-} from './tidy/text.ts';
+import { htmlFromText, machinePaths, outsidePaths, registryAddresses, vagueCodes } from './tidy/text.ts';
 import { readTree, type SourceFile } from './tidy/tree.ts';
 
 interface Rule {
@@ -74,19 +56,6 @@ const RULES: readonly Rule[] = [
     ].map((text) => file('src/store/store.ts', text)),
   },
   {
-    name: 'each variable has its own statement',
-    check: packedVariables,
-    broken: [
-      file('src/store/store.ts', 'const [{ clock }, watch] = [this, new ProgressWatch()];'),
-      file('src/store/store.ts', 'if (isNew) [this.#first, this.#parts] = [piece, []];'),
-      file('src/store/store.ts', 'const [uploads, archive] = [\n  this.uploads,\n  this.#archive,\n];'),
-    ],
-    kept: [
-      file('src/store/store.ts', '[filled, free] = [free, filled];'),
-      file('src/store/store.ts', 'const [keys, expires] = [0, 1].map((at) => sizes[at]);'),
-    ],
-  },
-  {
     name: 'imports go down',
     check: importDirections,
     broken: [
@@ -99,19 +68,6 @@ const RULES: readonly Rule[] = [
     kept: [
       file('src/raft/log.ts', "import type { Entry } from './types.ts';"),
       file('src/store/store.ts', "export { x } from '../engine/router.ts';"),
-    ],
-  },
-  {
-    name: 'the code of the application and of the workers stays apart',
-    check: importsAcrossThreads,
-    broken: [
-      file('src/cluster/app/peer.ts', "import { Sockets } from '../worker/sockets.ts';"),
-      file('src/cluster/worker/worker.ts', "import {\n  Peer,\n} from '../app/peer.ts';"),
-      file('src/cluster/partial/app/borrow.ts', "import type { Sockets } from '../../worker/sockets.ts';"),
-    ],
-    kept: [
-      file('src/cluster/app/peer.ts', "import { borrow } from '../partial/app/borrow.ts';"),
-      file('src/cluster/worker/worker.ts', "import { Session } from '../shard/session.ts';"),
     ],
   },
   {
@@ -205,106 +161,6 @@ const RULES: readonly Rule[] = [
     ],
   },
   {
-    name: 'clocks and random numbers are injected',
-    check: clockReads,
-    broken: [
-      file('src/raft/core.ts', 'const now = Date.now();'),
-      file('src/store/store.ts', 'Math.random()'),
-      file('src/store/store.ts', 'new Date()'),
-    ],
-    kept: [file('test/commands/keys.test.ts', 'Date.now()'), file('src/store/store.ts', 'new Date(0)')],
-  },
-  {
-    name: 'library code uses no timer that a test runner replaces',
-    check: replaceableTimers,
-    broken: [
-      file('src/commands/api/lock.ts', 'const now = Date.now();'),
-      file('src/store/store.ts', 'process.nextTick(flush);'),
-      file('src/store/store.ts', 'AbortSignal.timeout(5)'),
-      file('src/store/store.ts', 'globalThis.setTimeout(flush, 5)'),
-      file('src/store/store.ts', "import { setTimeout as sleep } from 'node:timers/promises';"),
-    ],
-    kept: [
-      file('src/cli/main.ts', 'Date.now()'),
-      file('src/store/store.ts', 'new Date(0); nextTick(flush);'),
-    ],
-  },
-  {
-    name: 'one module knows how to wait',
-    check: handMadeWaits,
-    broken: [
-      file('src/store/store.ts', 'await Promise.race([reply, late]);'),
-      file('src/cli/new.ts', 'new Promise((resolve) => setTimeout(resolve, 5));'),
-      file('src/store/store.ts', 'new Promise((resolve) => clock.after(POLL_MS, resolve));'),
-      file('src/store/store.ts', 'new Promise((resolve) => {\n  this.#wake = resolve;\n});'),
-      file('src/store/store.ts', 'this.#pending = { resolve, reject };'),
-    ],
-    kept: [
-      file(
-        'src/store/store.ts',
-        'new Promise((resolve) => server.close(resolve));\nconst path = resolve(dir);',
-      ),
-      file('src/store/store.ts', 'const { resolve, reject } = deferred();'),
-      file('src/engine/light-client/call.ts', 'this.#resolve = resolve;'),
-    ],
-  },
-  {
-    name: 'kinds are checked for all realms',
-    check: realmChecks,
-    broken: [file('src/store/store.ts', 'if (value instanceof Map) return;')],
-    kept: [
-      file('src/store/store.ts', 'if (value instanceof HoldfastError || value instanceof Mapping) return;'),
-      file('src/cli/main.ts', 'if (value instanceof Error) return;'),
-    ],
-  },
-  {
-    name: 'no thread runs the preloaded modules of the application',
-    check: preloadedThreads,
-    broken: [
-      file('src/disk/new.ts', 'new Worker(url, { execArgv: [] });'),
-      file('src/rdb/new.ts', 'new Piscina<Job, void>({});'),
-      file('src/cli/new.ts', 'fork(path);'),
-    ],
-    kept: [file('src/rdb/new.ts', 'startThread(url, {});\nnew Piscina({ ...withoutPreloads() });')],
-  },
-  {
-    name: 'no code changes an error that it has not created',
-    check: changedErrors,
-    broken: [
-      file('src/rdb/new.ts', 'failure.message += advice;'),
-      file('src/rdb/new.ts', 'Object.assign(cause, { code });'),
-    ],
-    kept: [
-      file('src/rdb/new.ts', "if (error.code === 'IO') throw Object.assign(new Error(text), { code });"),
-    ],
-  },
-  {
-    name: 'one file creates files and directories',
-    check: publicFiles,
-    broken: [
-      file('src/disk/new.ts', 'mkdirSync(dir);'),
-      file('src/disk/new.ts', "await writeFile(path, '');"),
-      file('src/disk/new.ts', "openSync(join(dir, 'log'), 'a+');"),
-    ],
-    kept: [file('src/disk/new.ts', "openSync(path, 'r+');\nopenPrivate(path, 'w'); handle.writeFile(text);")],
-  },
-  {
-    name: 'one folder knows the platforms',
-    check: platformUses,
-    broken: [
-      file('src/disk/new.ts', "if (process.platform === 'win32') return;"),
-      file('src/disk/new.ts', 'const { platform, arch } = process;'),
-      file('src/disk/new.ts', "import { platform } from 'node:os';"),
-      file('src/disk/new.ts', "readFileSync('/proc/self/stat');"),
-      file('src/disk/new.ts', 'errno === -constants.errno.EWOULDBLOCK'),
-      file('src/disk/new.ts', "import {\n  renameSync,\n  rmSync,\n} from 'node:fs';"),
-    ],
-    kept: [
-      file('src/platform/system.ts', "process.platform === 'win32'"),
-      file('src/disk/new.ts', "import { renameSync } from '../platform/files.ts';\nthis.#platform.clock;"),
-    ],
-  },
-  {
     name: 'the page of the console makes no HTML from text',
     check: htmlFromText,
     broken: [
@@ -327,14 +183,6 @@ const RULES: readonly Rule[] = [
     ],
   },
   {
-    name: 'no error reaches an application without a code',
-    check: uncodedErrors,
-    broken: [file('src/store/store.ts', "throw new Error('no member');")],
-    kept: [
-      file('src/store/store.ts', "throw new TypeError('no name');\n * if (late) throw new Error('late');"),
-    ],
-  },
-  {
     name: 'a test uses either the sources or the build',
     check: mixedBuilds,
     broken: ['../dist/b.js', 'holdfast', 'holdfast/rdb'].map((build) =>
@@ -352,15 +200,6 @@ const RULES: readonly Rule[] = [
       file('native/Cargo.lock', 'source = "registry+https://crates.example/index"'),
     ],
     kept: [file('native/Cargo.lock', 'source = "registry+https://github.com/rust-lang/crates.io-index"')],
-  },
-  {
-    name: 'no code depends on the text of our messages',
-    check: messageSearches,
-    broken: [
-      file('src/net/link.ts', "if (messageOf(error).includes(' is damaged')) return;"),
-      file('src/net/link.ts', 'if (/the secret differs/.test(refusal.message)) return;'),
-    ],
-    kept: [file('src/net/link.ts', 'if (PASSING.test(error.code)) return;')],
   },
   {
     name: 'nothing names a machine',

@@ -16,6 +16,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['options'],
   ['resp'],
   ['commands', 'rdb'],
+  ['requests'],
   ['engine'],
   ['cluster'],
   ['resp-server'],
@@ -83,16 +84,6 @@ export function importDirections(file: SourceFile): string[] {
 function importedFiles(file: SourceFile): string[] {
   const relative = specifiers(file.text, IMPORT).filter((specifier) => specifier.startsWith('.'));
   return relative.map((specifier) => resolved(file, specifier));
-}
-
-/** Imports between the code of the application's thread and that of the shard worker. */
-export function importsAcrossThreads(file: SourceFile): string[] {
-  const threadOf = (path: string) => /^src\/cluster\/(?:.*\/)?(app|worker)\//.exec(path)?.[1];
-  const thread = threadOf(file.path);
-  if (thread === undefined) return [];
-  return importedFiles(file)
-    .filter((target) => (threadOf(target) ?? thread) !== thread)
-    .map((target) => `${file.path} may not import ${target}, which runs on another thread`);
 }
 
 /**

@@ -25,7 +25,7 @@ const FOLDERS = [
   '.github',
   '.devcontainer',
 ];
-const TEXT = /\.(tsx?|css|html|mjs|mts|cjs|js|rs|toml|json|md|txt|lock|sh)$|\/run$|^\.(ci|github)\//;
+const TEXT = /\.(tsx?|css|html|mjs|mts|cjs|js|rs|toml|jsonc?|grit|md|txt|lock|sh)$|\/run$|^\.(ci|github)\//;
 const GENERATED = /\/(target|corpus|artifacts|node_modules|fixtures|testdata)(\/|$)/;
 
 /** Every text file that a person wrote. */
