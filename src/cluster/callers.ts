@@ -1,6 +1,6 @@
 /** Routes messages from the shard worker to the application thread and the RESP worker. */
 
-import type { ShardId } from '../engine/router.ts';
+import type { ShardId } from '../requests/route.ts';
 import { CallerId, type FromWorker, type ToShard } from './protocol.ts';
 
 /** Posts a message to one calling thread. */

@@ -2,10 +2,10 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { LogEnd } from '../engine/partial-requests.ts';
-import type { ShardId } from '../engine/router.ts';
 import type { ShardMemory } from '../native/addon.ts';
 import type { MemberId } from '../raft/types.ts';
 import type { SaveFormat } from '../rdb/partial-files.ts';
+import type { ShardId } from '../requests/route.ts';
 import type { MoveProgress, MoveStatus, PlacementStatus } from '../status/partial.ts';
 
 export type PartialModeRequest =

@@ -1,7 +1,6 @@
 /** What the shards know about other peers, and how they send messages to them. */
 
 import type { BootstrapRecord } from '../disk/identity.ts';
-import type { ShardId } from '../engine/router.ts';
 import type { NativePageRequest } from '../native/addon.ts';
 import { encodeFrame, FrameKind } from '../net/codec/frame.ts';
 import { encodeMessage } from '../net/codec/message-codec.ts';
@@ -9,6 +8,7 @@ import type { Hello } from '../net/handshake.ts';
 import type { PeerConnection } from '../net/peer-link.ts';
 import { type Configuration, memberIdOf, memberOf } from '../raft/configuration.ts';
 import type { Heartbeat, HeartbeatReply, MemberId, Message, Milliseconds } from '../raft/types.ts';
+import type { ShardId } from '../requests/route.ts';
 import type { DiskWait } from '../status/disk-stall.ts';
 import type { Work } from '../status/progress.ts';
 import type { PeerStatus, RespPort } from '../status/status.ts';

@@ -4,19 +4,11 @@
  * - `argv` are checked and complete, with the command's name first.
  * - `command` is the command's row in the native command table. Unknown commands never reach an executor.
  * - Bulk strings in replies are strings, or Buffers if the executor belongs to a `bytes` variant.
- * - If a command fails, the promise rejects with its {@link HoldfastError}. In a transaction, the error is an
+ * - If a command fails, the promise rejects with its `HoldfastError`. In a transaction, the error is an
  *   item of the array of replies.
  */
-import type { HoldfastError } from '../base/errors.ts';
-import type {
-  Argument,
-  CommandFact,
-  Encoded,
-  NativeHandle,
-  ReplyEncoding,
-  ReplyValue,
-} from '../native/addon.ts';
-import type { LeaderReads } from './partial-reads.ts';
+import type { Argument, CommandFact, NativeHandle, ReplyValue } from '../native/addon.ts';
+import { decodeReply } from '../resp/codec/reply.ts';
 import type { Bulk } from './variants.ts';
 
 /** Lets the caller cancel a request that has not yet left this process. */
@@ -46,6 +38,8 @@ export interface Request {
   readonly attempt?: Attempt | undefined;
   /** Set for a read that later writes of the caller must not overtake. It uses the log, unless a lease lets it run at once. */
   readonly keepsOrder?: boolean;
+  /** Set for a read that passes a barrier even under a lease. `leader`: the leader must reply, which shows that it lives. */
+  readonly barrier?: 'any' | 'leader' | undefined;
 }
 
 /** Returns `argv` as native code and the log need it: prefixes name the origin, and any database other than 0. */
@@ -87,6 +81,23 @@ export interface AttemptRunner<T> {
   hasGone?(): boolean;
 }
 
+/** Returns a runner for replies that are JavaScript values. */
+export function valueRunner(
+  handle: NativeHandle | undefined,
+  bytes: boolean,
+  run: (request: Request) => ReplyValue | Promise<ReplyValue>,
+): AttemptRunner<ReplyValue> {
+  return {
+    handle,
+    format: bytes ? 'bytes' : 'strings',
+    nothing: null,
+    run,
+    decode: (reply) => decodeReply(reply, bytes),
+    isNothing: (reply) => reply === null,
+    valueOf: (reply) => reply,
+  };
+}
+
 /**
  * Ends one wait of a Redis client, like an `AbortController` and its signal. Those are slow to create and to listen to,
  * and a queue worker blocks once for each job.
@@ -117,8 +128,8 @@ export interface WaitEnd<Signal = AbortSignal> {
 }
 
 /** Runs blocking commands, as `BlockedClients.wait` describes. */
-export interface BlockingExecutor<T = ReplyValue, Signal = AbortSignal> {
-  wait(request: Request, runner: AttemptRunner<T>, end?: WaitEnd<Signal>): Promise<T>;
+export interface BlockingExecutor {
+  wait(request: Request, runner: AttemptRunner<ReplyValue>, end?: WaitEnd): Promise<ReplyValue>;
 }
 
 /** The watched keys of a single transaction. It ends with either `commit` or `release`. */
@@ -146,12 +157,10 @@ export interface Executor extends RequestRunner {
    */
   readonly reads?: NativeHandle<Bulk> | undefined;
   /**
-   * Whether a loop of reads yields to the event loop (see `timeSlice`). A store without a log does not, so that the
-   * order of promises in a test never depends on the speed of the machine.
+   * Whether this process has the store's log. Attempts can then time out, and a loop of reads yields to the event loop (see
+   * `timeSlice`). Without a log it does not, so that the order of promises in a test never depends on the machine's speed.
    */
-  readonly yields?: boolean;
-  /** See {@link AttemptRunner.canTimeOut}. */
-  readonly canTimeOut?: boolean;
+  readonly hasLog?: boolean;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockingExecutor;
   /**
@@ -159,69 +168,4 @@ export interface Executor extends RequestRunner {
    * nothing, and the pop would overtake no write of its caller (rule D5).
    */
   findsNothing?(request: Request, keys: readonly Argument[]): boolean;
-}
-
-/**
- * How to run a read of a Redis client. Clients with pipelining expect replies that reflect their earlier
- * requests, so a read must not overtake them.
- *
- * - `quickest`: from memory if a lease of this process allows it. Safe if the connection has no pending requests.
- * - `barrier`: from memory after a read barrier, and so after earlier reads that wait for a barrier.
- * - `leader`: from memory after a reply of the leader, which shows that it lives. Not ordered with other reads.
- * - `log`: through the log, and so after earlier writes. Not for commands that can read all keys.
- */
-export type ReadStrategy = 'quickest' | 'barrier' | 'leader' | 'log';
-
-/** Requests for the log of one shard. They are not atomic. */
-export interface RequestBatch {
-  /** A request chunk. */
-  readonly requests: Encoded;
-  readonly count: number;
-  /** Returns the reply for a request that has failed outside of its command. */
-  failure(error: unknown): Encoded;
-}
-
-/** Runs the reads of a pipeline after their read barrier. */
-export interface PipelineReader extends Pick<NativeHandle, 'runPipeline'> {
-  /** Runs the reads that `runPipeline` has refused on another thread, and resolves to all their replies. */
-  deferPipeline(input: Buffer, state: Int32Array, client: string): Promise<Encoded>;
-}
-
-/** Runs requests for Redis clients. Replies are encoded in RESP, and so are the errors of commands. */
-export interface EncodedExecutor {
-  /** A handle of all keyspaces of the store. Its reads are linearizable. */
-  readonly handle: NativeHandle;
-  /** The callers that are blocked by commands such as `BLPOP`. */
-  readonly blockedClients: BlockingExecutor<Encoded, Cancellation> & {
-    /** Whether a blocked caller has to see the pushes and scripts on its keys, so that they cannot run in a native pipeline. */
-    readonly awaitPushes: boolean;
-    /** Ends all waits with `error`, and refuses further ones. */
-    refuse(error: HoldfastError): void;
-  };
-  /** Set under partial replication. The keyspace of a shard in this process is then empty unless the process holds it. */
-  readonly leaderReads?: LeaderReads | undefined;
-  /** With a log: the option `timeoutMs`, unless {@link isPatient} is set. */
-  readonly timeoutMs?: number | undefined;
-  /** Whether requests wait out an outage instead of timing out (rule X8). */
-  readonly isPatient?: boolean;
-  /** With a log: returns the executor for one patient connection. `hasGone` returns whether that connection is closed. */
-  patient?(hasGone: () => boolean): EncodedExecutor;
-  /** Runs a command. Returns the reply without a promise if it is available at once. */
-  execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
-  /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */
-  batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
-  /** See {@link Executor.findsNothing}. `mayHaveWrites`: whether a pending write can belong to the same connection. */
-  findsNothing?(request: Request, keys: readonly Argument[], mayHaveWrites: boolean): boolean;
-  /** With a log: see {@link NativeHandle.announceWrites}. */
-  announceWrites?(argv: readonly Argument[], input: Buffer): boolean;
-  /** With a log: whether it would refuse this command or transaction now, because of full disks. */
-  refuses?(requests: readonly Request[]): boolean;
-  /** With a log: calls `read` after a read barrier, with a reader that needs no lease. */
-  afterBarrier?<R>(shard: number, read: (reader: PipelineReader) => R | Promise<R>): Promise<R>;
-  /** Runs the commands atomically. The reply is an array with their replies. */
-  transaction(
-    requests: readonly Request[],
-    encoding: ReplyEncoding,
-    strategy: ReadStrategy,
-  ): Encoded | Promise<Encoded>;
 }

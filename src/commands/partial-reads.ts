@@ -1,5 +1,4 @@
-import type { Argument, Encoded, ReplyEncoding, ReplyValue } from '../native/addon.ts';
-import type { RequestBatch } from './executor.ts';
+import type { Argument, ReplyValue } from '../native/addon.ts';
 
 /** Runs a read on the leader of a shard, whatever its keys. Strings in the reply are Buffers. */
 export type ReadOnLeader = (shard: number, argv: readonly Argument[]) => Promise<ReplyValue>;
@@ -11,6 +10,4 @@ export interface LeaderReads {
   readonly requestBytes: ReadOnLeader;
   /** Whether this process lacks the shard, so that it cannot know the size of a reply in advance. */
   lacks(shard: number): boolean;
-  /** Like `EncodedExecutor.batch`, for requests that only read. */
-  batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
 }

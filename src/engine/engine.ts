@@ -6,7 +6,7 @@ import type { HoldfastError } from '../base/errors.ts';
 import { METER, Meter } from '../commands/api/meter.ts';
 import { installMetered } from '../commands/api/metered-reads.ts';
 import { type Backend, ReadOnlyCommands } from '../commands/api/sync.ts';
-import type { EncodedExecutor, Executor } from '../commands/executor.ts';
+import type { Executor } from '../commands/executor.ts';
 import type { Reader } from '../commands/feeds/local-sources.ts';
 import type { Sources } from '../commands/feeds/sources.ts';
 import type { Bulk } from '../commands/variants.ts';
@@ -15,6 +15,7 @@ import type { ReadHandle } from '../native/read-handle.ts';
 import type { Address } from '../net/address.ts';
 import type { PeerKind } from '../net/handshake.ts';
 import type { PeerCredentials } from '../net/tls.ts';
+import type { RequestPath } from '../requests/path.ts';
 import type { ClusterMetrics } from '../status/metrics.ts';
 import type { Work } from '../status/progress.ts';
 import type { RespPort, StoreStatus } from '../status/status.ts';
@@ -117,7 +118,7 @@ export interface LocalData {
   readonly local: StoreReads;
   readonly leased: StoreReads;
   /** Returns what runs the commands of the Redis clients on the application's thread. */
-  encodedExecutor(): EncodedExecutor;
+  requestPath(): RequestPath;
   /** Returns a reader for a feed of changed keys. Default: one that reads `keyspaces`. */
   changesReader?(): Reader;
   /** Runs a write on one shard, whatever its keys. */

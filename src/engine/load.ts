@@ -14,7 +14,7 @@ import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '..
 import { resultOf, translated, whenFree } from '../rdb/native-jobs.ts';
 import { readableTwice } from '../rdb/twice.ts';
 import type { SkipUnsupported, UnsupportedKeys } from '../rdb/unsupported.ts';
-import { type ShardId, shardOfSlot } from './router.ts';
+import { type ShardId, shardOfSlot } from '../requests/route.ts';
 
 /** Size of the pending requests above which reading waits. */
 const PENDING_BYTES_MAX = 4 * 1024 * 1024;

@@ -1,14 +1,14 @@
 /** A store without a log. */
 
 import { storeClosed } from '../base/errors.ts';
-import { BlockedClients } from '../commands/blocking/blocked-clients.ts';
-import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.ts';
-import type { Bulk } from '../commands/variants.ts';
-import { type NativeHandle, native, type ReplyValue } from '../native/addon.ts';
+import { native } from '../native/addon.ts';
 import { answered } from '../native/answered.ts';
 import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.ts';
 import type { CheckedOptions } from '../options/open.ts';
 import { Jobs } from '../rdb/native-jobs.ts';
+import { BlockedClients } from '../requests/blocking/blocked-clients.ts';
+import { MethodExecutor } from '../requests/method-executor.ts';
+import { RequestPath } from '../requests/path.ts';
 import type { ShardStatus } from '../status/status.ts';
 import { type Engine, StoreReads } from './engine.ts';
 import { mergeFile } from './load.ts';
@@ -31,7 +31,8 @@ export function memoryEngine(checked: CheckedOptions): Engine {
   const loads = new Jobs();
   return {
     kind: 'memory',
-    executor: (bytes) => new MemoryExecutor(bytes ? buffers : strings, blockedClients),
+    executor: (bytes) =>
+      new MethodExecutor(new RequestPath(bytes ? buffers : strings, blockedClients), bytes),
     data: {
       // Saves, digests and metrics use the id instead of a handle, and must also see the present time of a test.
       get keyspaces() {
@@ -40,7 +41,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
       },
       local: new StoreReads(...local, storeClosed, () => 0),
       leased: new StoreReads(strings, buffers, storeClosed, () => 0),
-      encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
+      requestPath: () => new RequestPath(clients, blockedClients),
       writeShard: async (_, argv) => answered(strings.call(argv)),
     },
     start: async () => {},
@@ -69,48 +70,6 @@ export function memoryEngine(checked: CheckedOptions): Engine {
       clients.release();
     },
   };
-}
-
-/** Returns the executor for the Redis clients of one thread. */
-export function memoryEncodedExecutor(handle: NativeHandle, blockedClients: BlockedClients): EncodedExecutor {
-  return {
-    handle,
-    blockedClients,
-    execute: (request, protocol) => {
-      const reply = answered(handle.callEncoded(addressedArgv(request), protocol));
-      if (request.command.write) blockedClients.follow([request]);
-      return reply;
-    },
-    transaction: (requests, encoding) => {
-      const argv = requests.map(addressedArgv);
-      const reply = answered(handle.transactionEncoded(argv, encoding));
-      blockedClients.follow(requests);
-      return reply;
-    },
-  };
-}
-
-/** Runs commands synchronously, and returns promises. */
-class MemoryExecutor implements Executor {
-  readonly blockedClients: BlockedClients;
-  readonly reads: NativeHandle<Bulk>;
-
-  constructor(handle: NativeHandle<Bulk>, blockedClients: BlockedClients) {
-    this.reads = handle;
-    this.blockedClients = blockedClients;
-  }
-
-  async execute(request: Request): Promise<ReplyValue> {
-    const reply = answered(this.reads.call(request.argv));
-    if (request.command.write) this.blockedClients.follow([request]);
-    return reply;
-  }
-
-  async transaction(requests: readonly Request[]): Promise<ReplyValue[]> {
-    const replies = answered(this.reads.transaction(requests.map(({ argv }) => argv)));
-    this.blockedClients.follow(requests);
-    return replies;
-  }
 }
 
 /** Returns the status of the only shard, which has no log. */

@@ -124,7 +124,7 @@ export interface CommandFact {
   readonly grows: boolean;
   /**
    * The positions of the keys among the arguments, as in Redis. `all`: the command may access any key.
-   * `none`: it has no keys. `found`: they depend on the arguments, use `native.slotsOf`.
+   * `none`: it has no keys. `found`: they depend on the arguments, use `native.keysOf`.
    */
   readonly keys:
     | { first: number; last: number; step: number }

@@ -12,7 +12,7 @@ export interface AsyncHandle<B extends string | Buffer = string | Buffer> extend
   /** `shards` narrows a read of all keys to these shards, unless it is empty. */
   deferCall(argv: readonly Argument[], shards: readonly number[], id: number): true | undefined;
   deferTransaction(requests: readonly (readonly Argument[])[], id: number): true | undefined;
-  /** Defers reads that `measureReads` has found. The reply is one bulk string that contains all their replies. */
+  /** Defers reads that `measurePipeline` has found. The reply is one bulk string that contains all their replies. */
   deferPipeline(input: Buffer, state: Int32Array, client: string, id: number): true | undefined;
 }
 

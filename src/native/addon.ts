@@ -243,12 +243,11 @@ export interface Native extends GeneratedExports, NativeTickets, NativeNonblocki
   digest(id: number): string;
   commandTable(): CommandFact[];
   slotOf(key: Bytes): number;
-  /**
-   * The slots of a request's keys, or `null` if it may access any key. Throws if the number of arguments is
-   * wrong.
-   */
-  slotsOf(argv: readonly Argument[]): number[] | null;
-  /** Like {@link slotsOf}, but returns the keys. */
+  /** The shard of a request, or `null` for all. Throws `CROSSSLOT`, or the error for a wrong number of arguments. */
+  route(argv: readonly Argument[], shards: number): number | null;
+  /** The shard of a transaction. Throws `CROSSSLOT`, and ignores invalid requests. */
+  routeTransaction(requests: readonly (readonly Argument[])[], shards: number): number;
+  /** The keys of a request, or `null` if it may access any key. Throws if the number of arguments is wrong. */
   keysOf(argv: readonly Argument[]): Buffer[] | null;
   /** The flags of each item of `keyUses` for this request, because options such as `GET` of `SET` can change them. */
   keyFlagsOf(argv: readonly Argument[]): KeyFlag[][];

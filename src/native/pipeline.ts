@@ -17,8 +17,10 @@ export const PipelineState = {
   /** Results: the row in the command table and the shard of the last request. */
   lastRow: 7,
   shard: 8,
-  /** Arguments from here on: for each row of the command table, 1 if a pipeline may contain the command. */
-  allowed: 9,
+  /** Result of `measurePipeline`: 1 if one of the requests writes. */
+  writes: 9,
+  /** The length of the array. */
+  length: 10,
 } as const;
 
 /** Functions of a handle. `client` is the address and the name of the client, for the slow log. */
@@ -32,13 +34,12 @@ export interface PipelineFunctions {
    * (rule F12). Both may be empty. Returns whether there were any.
    */
   announceWrites(argv: readonly Argument[], input: Buffer): boolean;
-  /** Finds the reads of one shard at the start of the input, and runs none of them. */
-  measureReads(input: Buffer, state: Int32Array): void;
-  /**
-   * Returns requests for one shard as a request chunk. Unless the client has `pending` requests that a read may follow
-   * into the log, the first request is a write.
-   */
-  encodePipeline(input: Buffer, state: Int32Array, pending: number): Encoded;
+  /** Finds the requests for one shard that can wait together, and runs none of them. */
+  measurePipeline(input: Buffer, state: Int32Array, takesOnlyWrites: boolean): void;
+  /** Returns measured requests as a request chunk. It can end before the input does. */
+  encodePipeline(input: Buffer, state: Int32Array): Encoded;
+  /** Makes the next read barrier wait for the intents on the keys of measured reads (rule F12). */
+  findIntents(input: Buffer, state: Int32Array): void;
   /** Returns the present size of the values that a request reads completely. */
   expectedBytes(argv: readonly Argument[]): number;
   /**

@@ -1,12 +1,13 @@
 /** The state of a Redis client, and of the server for commands such as `INFO`. */
 
-import type { EncodedExecutor } from '../commands/executor.ts';
 import type { Cluster } from '../engine/engine.ts';
 import type { MemberReply } from '../engine/member-requests.ts';
 import type { SaveServices } from '../engine/saves.ts';
 import type { UpstreamStatus } from '../engine/upstream-status.ts';
 import type { Encoded, ReplyEncoding } from '../native/addon.ts';
 import type { Discovery } from '../options/resp.ts';
+import type { Caller } from '../requests/order.ts';
+import type { RequestPath } from '../requests/path.ts';
 import type { StoreEvents } from '../status/events.ts';
 import type { StoreStatus } from '../status/status.ts';
 import type { ClientLimits } from './client-limits.ts';
@@ -175,7 +176,7 @@ class ClientInfo {
 }
 
 /** A connected Redis client. Its state is grouped by the feature that changes it. */
-export class Client {
+export class Client implements Caller {
   // The server sets these when it accepts the connection.
   /** Increases with each connection of this process, and is unique among the processes of a store with a log. */
   readonly id: number;
@@ -217,6 +218,7 @@ export class Client {
     hasUsedReplica: false,
     readMovedAtMs: Number.NEGATIVE_INFINITY,
   };
+  readonly writtenShards = new Set<number>();
   readonly monitor: MonitorState = { stop: undefined, trace: 0 };
   readonly messages: MessageState = { inboxes: new Set(), held: undefined };
   /** `undefined` if the client has none. */
@@ -230,6 +232,10 @@ export class Client {
     this.id = id;
     this.info = new ClientInfo(address, localAddress, nowMs);
     this.lastCommandAtMs = nowMs;
+  }
+
+  get ordersShards(): boolean {
+    return !this.cluster.isEnabled && !this.cluster.isUnordered && this.protocol !== 0;
   }
 
   /** Closes the connection for a command of the client with the id `caller`, which still receives its reply. */
@@ -315,7 +321,7 @@ export interface ServerContext {
   readonly otherThread?: ((name: string, args: readonly unknown[]) => Promise<unknown>) | undefined;
   /** The clients of this thread. */
   readonly clients: ReadonlyMap<number, Client>;
-  readonly executor: EncodedExecutor;
+  readonly requestPath: RequestPath;
   readonly distribution: Distribution;
   /** The settings that never change. */
   readonly settings: Settings;

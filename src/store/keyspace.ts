@@ -4,7 +4,6 @@ import { HoldfastError } from '../base/errors.ts';
 import { printAsSummary } from '../commands/api/summary.ts';
 import { SyncCommands } from '../commands/api/sync.ts';
 import type { OneOrMore } from '../commands/arguments.ts';
-import { BlockedClients } from '../commands/blocking/blocked-clients.ts';
 import type { ChangeFeed, Feed, Message } from '../commands/feeds/feed.ts';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from '../commands/feeds/feeds.ts';
 import { localSources } from '../commands/feeds/local-sources.ts';
@@ -24,6 +23,7 @@ import { refuseMissingValues } from '../options/missing-values.ts';
 import { checkValues, namesFor } from '../options/rows.ts';
 import { OPTIONS } from '../options/table.ts';
 import { Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.ts';
+import { BlockedClients } from '../requests/blocking/blocked-clients.ts';
 
 /** Options for a {@link Keyspace}. Unknown options throw. */
 export interface KeyspaceOptions extends MemoryOptions, NotificationOptions, ClockOptions {

@@ -1,12 +1,12 @@
 /** How requests get from the calling threads to the log, and how each thread gets its own replies. */
 import { expect, test } from 'vitest';
-import { decodeText } from '../../src/cluster/app/client.ts';
 import type { Caller } from '../../src/cluster/callers.ts';
 import { loggedRequestsOf, RequestWriter } from '../../src/cluster/entry-payload.ts';
-import { PartialModeClient } from '../../src/cluster/partial/app/read-path.ts';
+import { PartialModeClient } from '../../src/cluster/partial/app/forwarding.ts';
 import { PartialModeCallers } from '../../src/cluster/partial/worker/partial-callers.ts';
 import { CallerId, type ToShard } from '../../src/cluster/protocol.ts';
 import { Attempt } from '../../src/commands/executor.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import { decodeBatch, encodeOutcome, encodePayload } from '../support/payloads.ts';
 import { SeededRandom } from '../support/random.ts';
 import { TestPeer, TIMEOUT_MS, timeAt } from './test-peer.ts';

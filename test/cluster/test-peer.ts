@@ -3,7 +3,7 @@
  * and peers.
  */
 import { expect, onTestFinished } from 'vitest';
-import { decodeText, type ShardClient } from '../../src/cluster/app/client.ts';
+import type { ShardClient } from '../../src/cluster/app/client.ts';
 import { Mailbox } from '../../src/cluster/app/mailbox.ts';
 import { bootstrapOf } from '../../src/cluster/members/bootstrap.ts';
 import { withPlacement } from '../../src/cluster/partial/bootstrap.ts';
@@ -20,6 +20,7 @@ import { decodeMessage } from '../../src/net/codec/message-codec.ts';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.ts';
 import { Field } from '../../src/raft/native-log.ts';
 import type { MemberId } from '../../src/raft/types.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import {
   decodeFullMessage,
   encodeFullMessage,

@@ -1,7 +1,7 @@
 import { HoldfastError } from '../../src/base/errors.ts';
 import { limits } from '../../src/base/limits.ts';
-import { decodeText } from '../../src/cluster/app/client.ts';
-import { partialModeClientOf } from '../../src/cluster/partial/app/read-path.ts';
+import { partialModeClientOf } from '../../src/cluster/partial/app/forwarding.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import { check } from './checkers/violation.ts';
 import type { Peer } from './peer.ts';
 import type { Process } from './process.ts';

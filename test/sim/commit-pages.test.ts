@@ -1,7 +1,7 @@
 /** Shows that simulated standbys really read through commit pages (rules F9 to F12). */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { decodeText } from '../../src/cluster/app/client.ts';
 import { CommitPageDriver } from '../../src/cluster/shard/commit-page-driver.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import { RELIABLE_PAGES } from './commit-pages.ts';
 import type { Process } from './process.ts';
 import { runSchedule } from './schedule.ts';

@@ -1,6 +1,6 @@
 /** Shows that simulated borrowers really advance the logs, and that frames really cross lanes (rules G11 to G13). */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { decodeText } from '../../src/cluster/app/client.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import { RELIABLE_PAGES } from './commit-pages.ts';
 import { type LoanSwarm, type Loans, RELIABLE_LOANS } from './loans.ts';
 import type { Process } from './process.ts';

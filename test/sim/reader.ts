@@ -1,6 +1,6 @@
 import { HoldfastError } from '../../src/base/errors.ts';
-import { decodeText } from '../../src/cluster/app/client.ts';
 import type { Argument } from '../../src/native/addon.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import type { Process } from './process.ts';
 import type { Random } from './random.ts';
 import type { World } from './world.ts';

@@ -1,7 +1,7 @@
 /** The interleavings that some deliberate defects need, and that only one of hundreds of random schedules contains. */
 
 import { truncateSync } from 'node:fs';
-import { decodeText } from '../../src/cluster/app/client.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import { type FullMessage, unpackMessage } from '../support/log-messages.ts';
 import { check } from './checkers/violation.ts';
 import { RELIABLE_PAGES } from './commit-pages.ts';

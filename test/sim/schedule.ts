@@ -1,6 +1,6 @@
 import { codeOf } from '../../src/base/kinds.ts';
-import { decodeText } from '../../src/cluster/app/client.ts';
 import type { MemberId } from '../../src/raft/types.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import { runArchived } from './archive/run.ts';
 import { check } from './checkers/violation.ts';
 import { Faults } from './faults.ts';

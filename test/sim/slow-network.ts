@@ -2,9 +2,10 @@
  * Schedules in which every round trip is longer than one of the default timers, and nothing else goes wrong.
  * They run each operation of a cluster once, and require that it ends (rule E13).
  */
-import { decodeText } from '../../src/cluster/app/client.ts';
+
 import type { MemberChange } from '../../src/engine/member-requests.ts';
 import { DELAY, TIMERS } from '../../src/raft/limits.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import { check } from './checkers/violation.ts';
 import type { Peer } from './peer.ts';
 import type { Random } from './random.ts';

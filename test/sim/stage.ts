@@ -1,6 +1,7 @@
 /** A cluster without random faults, in which a scenario decides who campaigns and which messages arrive. */
-import { decodeText } from '../../src/cluster/app/client.ts';
+
 import { TIMERS } from '../../src/raft/limits.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import { type FullMessage, unpackMessage } from '../support/log-messages.ts';
 import type { Peer } from './peer.ts';
 import { only, type Swarm } from './swarm.ts';

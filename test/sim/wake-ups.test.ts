@@ -1,9 +1,9 @@
 /** Counts the messages and maintenance passes of idle and lightly loaded stores (section 2.5 and rule E16). */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { decodeText } from '../../src/cluster/app/client.ts';
 import { LogUpkeep } from '../../src/cluster/shard/log-upkeep.ts';
 import { Lease } from '../../src/raft/lease.ts';
 import { TIMERS } from '../../src/raft/limits.ts';
+import { decodeText } from '../../src/requests/reply-format.ts';
 import { repetitions } from '../support/effort.ts';
 import { RELIABLE_PAGES } from './commit-pages.ts';
 import { VirtualLock } from './lock.ts';

@@ -2,9 +2,9 @@
 import { type Duplex, PassThrough } from 'node:stream';
 import { HoldfastError, open, type Store } from 'holdfast';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { BlockedClients } from '../../dist/commands/blocking/blocked-clients.js';
 import { native } from '../../dist/native/addon.js';
 import { ThreadLink } from '../../dist/native/thread-link.js';
+import { BlockedClients } from '../../dist/requests/blocking/blocked-clients.js';
 import { RespClient } from '../../dist/resp/client/resp-client.js';
 import { ReplySplitter } from '../../dist/resp/codec/reply-splitter.js';
 import { Endpoint } from '../../dist/resp-server/endpoint/endpoint.js';

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
 import { expect, vi } from 'vitest';
 import { SnapshotFiles } from '../../dist/disk/snapshot-files.js';
-import { shardOfSlot } from '../../dist/engine/router.js';
 import { native } from '../../dist/native/addon.js';
+import { shardOfSlot } from '../../dist/requests/route.js';
 import { type ClusterOptions, freeAddress, TestCluster } from './cluster.ts';
 
 /** Opens a cluster with `copies` and directories. Defaults: the peers a to d, 4 shards and 3 copies. */

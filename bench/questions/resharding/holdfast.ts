@@ -55,7 +55,7 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
     async holds(machine) {
       // Import lazily: every question's process loads this file, and most don't need the addon.
       const { native } = await import('../../../src/native/addon.ts');
-      const { shardOfSlot } = await import('../../../src/engine/router.ts');
+      const { shardOfSlot } = await import('../../../src/requests/route.ts');
       const held = await heldOn(machine);
       return (tag) => held.includes(shardOfSlot(native.slotOf(tag), SHARDS));
     },

@@ -12,11 +12,11 @@ use super::runtime::guard::caught;
 use super::runtime::js::{array, bulk, integer, null, number, object, set, undefined};
 use super::{
     calls::blocked_clients, calls::fast_collections, calls::fast_path, calls::generic, calls::resp_reply,
-    calls::tickets,
+    calls::routing, calls::tickets,
 };
 use crate::clock;
-use crate::command::route::{SHARDS_MAX, slot_keys};
-use crate::command::{Args, KeyList, Spec, resolve};
+use crate::command::resolve;
+use crate::command::route::SHARDS_MAX;
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::slot::slot_of;
 use crate::keyspace::{Keyspace, MemoryLimit, Statistics};
@@ -234,34 +234,16 @@ fn slot(env: napi_env, [key]: [napi_value; 1]) -> Outcome {
     integer(env, i64::from(slot_of(key)))
 }
 
-/// The slots of the keys of a request, null if it may access any key.
-fn slots(env: napi_env, [args]: [napi_value; 1]) -> Outcome {
-    map_keys(env, args, slot_keys, |key| integer(env, i64::from(slot_of(key))))
-}
-
-fn map_keys(
-    env: napi_env,
-    args: napi_value,
-    find: for<'a> fn(&Spec, Args<'a>) -> Option<KeyList<'a>>,
-    convert: impl Fn(&[u8]) -> Outcome,
-) -> Outcome {
-    let mut requests = Requests::default();
-    requests.read(env, args, "argv")?;
-    let args = requests.all_args();
-    let Some(keys) = find(resolve(&args, LOCAL)?, &args) else {
-        return null(env);
-    };
-    array(env, keys.as_slice(), |key: &&[u8]| convert(key))
-}
-
 /// The keys of a request, null if it may access any key.
 fn request_keys(env: napi_env, [args]: [napi_value; 1]) -> Outcome {
-    map_keys(
-        env,
-        args,
-        |spec, argv| (!spec.needs_all(argv)).then(|| spec.keys_of(argv)),
-        |key| bulk(env, key, false, true),
-    )
+    let mut requests = Requests::default();
+    requests.read(env, args, "argv")?;
+    let argv = requests.all_args();
+    let spec = resolve(&argv, LOCAL)?;
+    match spec.needs_all(&argv) {
+        true => null(env),
+        false => array(env, &spec.keys_of(&argv), |key| bulk(env, key, false, true)),
+    }
 }
 
 /// The clock of leases, in milliseconds with a fraction.
@@ -328,7 +310,8 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"digest" digest;
         c"commandTable" command_table;
         c"slotOf" slot;
-        c"slotsOf" slots;
+        c"route" routing::route_command;
+        c"routeTransaction" routing::route_commands;
         c"keysOf" request_keys;
         c"keyFlagsOf" key_flags;
         c"decodeReply" decode_reply;

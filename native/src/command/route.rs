@@ -23,7 +23,8 @@ const SHARD_BITS: u32 = f64::MANTISSA_DIGITS - SCAN_CURSOR_BITS;
 /// The highest number of shards in a store.
 pub const SHARDS_MAX: usize = 1 << SHARD_BITS;
 
-const CROSS_SLOT: Status = Status::Text("CROSSSLOT Keys in request don't hash to the same slot");
+/// The error for keys of several shards.
+pub const CROSS_SLOT: Status = Status::Text("CROSSSLOT Keys in request don't hash to the same slot");
 
 /// `SORT` with a pattern that has no hash tag. Redis Cluster refuses it, too.
 const ANY_SLOT: Status = Status::Text("CROSSSLOT A pattern in request may name keys of any slot");

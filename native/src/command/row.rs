@@ -21,7 +21,7 @@ use super::flags::Tip;
 use super::{Args, Grows, Handler, Locks};
 
 /// The elements that a write can add to a list or a sorted set, for which clients such as `BLPOP` may wait. Each
-/// number `key` is a position in `argv`. `test/commands/blocking/pushes.test.ts` finds a missing declaration, but only for
+/// number `key` is a position in `argv`. `test/requests/blocking/pushes.test.ts` finds a missing declaration, but only for
 /// the commands of Redis 7.0.
 #[derive(Clone, Copy, Debug)]
 pub enum Push {

@@ -2,24 +2,23 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import { HoldfastError } from '../../base/errors.ts';
-import { BlockedClients } from '../../commands/blocking/blocked-clients.ts';
-import type { EncodedExecutor } from '../../commands/executor.ts';
 import type { Attachment, SiblingRequest } from '../../engine/engine.ts';
-import { memoryEncodedExecutor } from '../../engine/memory-engine.ts';
 import { native } from '../../native/addon.ts';
 import { KeyspaceClock } from '../../native/keyspace-clock.ts';
+import { BlockedClients } from '../../requests/blocking/blocked-clients.ts';
+import { RequestPath } from '../../requests/path.ts';
 import type { StoreStatus } from '../../status/status.ts';
 import type { FromWorker } from '../protocol.ts';
 import { CallerId } from '../protocol.ts';
 import { type OwnOptions, storeStatusOf } from '../store-status.ts';
-import { type ReadPath, ReplicatedEncodedExecutor } from './executor.ts';
+import type { ShardClient } from './client.ts';
 import { WorkerLink } from './worker-link.ts';
 
 /**
  * Gives another thread access to a store's commands and status. The native handles are released when that thread exits.
  */
 export interface AttachedEngine {
-  readonly executor: EncodedExecutor;
+  readonly requestPath: RequestPath;
   status(): Promise<StoreStatus>;
   /** See `Cluster.askSiblings`. */
   askSiblings?(request: SiblingRequest): Promise<readonly unknown[]>;
@@ -30,35 +29,28 @@ export interface AttachedEngine {
 }
 
 /** Attaches this thread to a store. */
-export function attachEngine(attachment: Attachment, readPath: ReadPath): AttachedEngine {
-  if (attachment.shardPort !== undefined) return new AttachedPeer(attachment, attachment.shardPort, readPath);
+export function attachEngine(attachment: Attachment, Client?: typeof ShardClient): AttachedEngine {
+  if (attachment.shardPort !== undefined) return new AttachedPeer(attachment, attachment.shardPort, Client);
   const handle = native.attach(attachment.keyspaces, 'plain', false);
   const [clock] = attachment.keyspaces.map((id) => KeyspaceClock.of(id));
   return {
-    executor: memoryEncodedExecutor(handle, new BlockedClients(clock)),
+    requestPath: new RequestPath(handle, new BlockedClients(clock)),
     status: async () => attachment.status,
   };
 }
 
 class AttachedPeer implements AttachedEngine {
-  readonly executor: EncodedExecutor;
+  readonly requestPath: RequestPath;
   onChange = (): void => {};
   readonly #own: OwnOptions;
   readonly #link: WorkerLink;
   #isFaulted = false;
 
-  constructor({ keyspaces, timeoutMs, status }: Attachment, port: MessagePort, readPath: ReadPath) {
+  constructor({ keyspaces, timeoutMs, status }: Attachment, port: MessagePort, Client?: typeof ShardClient) {
     this.#own = { name: status.name, copies: status.placement?.copies, isDiscovered: status.isDiscovered };
-    this.#link = new WorkerLink(keyspaces, CallerId.respWorker, timeoutMs, readPath.Client);
-    const { deferredReads } = this.#link;
-    this.executor = new ReplicatedEncodedExecutor({
-      clients: this.#link.mailbox.clients,
-      deferredReads,
-      afterBarrier: deferredReads.attach('afterBarrier', false),
-      linearizable: deferredReads.attach('linearizable', false),
-      blockedClients: new BlockedClients(),
-      readPath,
-    });
+    this.#link = new WorkerLink(keyspaces, CallerId.respWorker, timeoutMs, Client);
+    const handle = this.#link.deferredReads.attach('linearizable', false);
+    this.requestPath = new RequestPath(handle, new BlockedClients(), this.#link.logs(false));
     // The RESP server is useless without replies, so throw. The error kills this thread and reaches the application.
     const fail = (error: unknown): never => {
       throw error;
@@ -90,6 +82,6 @@ class AttachedPeer implements AttachedEngine {
     if (this.#isFaulted) return;
     this.#isFaulted = true;
     this.#link.refuse(error);
-    this.executor.blockedClients.refuse(error);
+    this.requestPath.blockedClients.refuse(error);
   }
 }

@@ -6,11 +6,13 @@
 import { isBug } from '../../base/bugs.ts';
 import { copyError, HoldfastError, internalError } from '../../base/errors.ts';
 import { limits } from '../../base/limits.ts';
-import type { Attempt, RequestBatch } from '../../commands/executor.ts';
-import type { ShardId } from '../../engine/router.ts';
+import type { Attempt } from '../../commands/executor.ts';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.ts';
 import type { Milliseconds } from '../../raft/types.ts';
-import { decodeReply, errorOfLine } from '../../resp/codec/reply.ts';
+import type { Decode, Forwarding, RequestBatch, ShardLog } from '../../requests/logs.ts';
+import { decodeText } from '../../requests/reply-format.ts';
+import type { ShardId } from '../../requests/route.ts';
+import { errorOfLine } from '../../resp/codec/reply.ts';
 import { decodeOutcome, RequestWriter } from '../entry-payload.ts';
 import type { Abandoned, CallerId, FromWorker, ToShard } from '../protocol.ts';
 import { PendingBatch } from './pending-batch.ts';
@@ -33,9 +35,6 @@ const PART = 'HOLDFAST.PART';
 const REFUSAL_DELAY_MS = 10;
 
 const RESOLVED = Promise.resolve();
-
-/** Decodes the reply between `start` and `end`. The result must not alias `replies`, because that buffer is reused. */
-export type Decode<T> = (replies: Buffer, start: number, end: number) => T;
 
 /** Receives the outcome of a request. */
 export interface Pending {
@@ -108,7 +107,7 @@ export interface Channel {
 }
 
 /** The requests of the application to one shard. */
-export class ShardClient {
+export class ShardClient implements ShardLog {
   readonly shard: ShardId;
   /** Requests above this size are sent in parts. */
   protected readonly wholeBytesMax: number = PART_BYTES_MAX;
@@ -133,6 +132,11 @@ export class ShardClient {
   /** Set while full disks block the shard's commits. Names one of them, and the remedy. */
   #fullDisk: string | undefined;
 
+  /** Returns how the reads of a thread's `clients` reach the leaders. `undefined`: they use read barriers instead. */
+  static forwardingOf(_clients: readonly ShardClient[]): Forwarding | undefined {
+    return undefined;
+  }
+
   constructor(shard: ShardId, channel: Channel) {
     this.shard = shard;
     this.channel = channel;
@@ -145,22 +149,24 @@ export class ShardClient {
     });
   }
 
-  /** Number of requests in flight. */
   get pending(): number {
     return this.#pending.size;
   }
 
-  /** Whether new requests for the log are refused with `DISK_FULL` (rule X7). */
   get isOutOfSpace(): boolean {
     return this.#fullDisk !== undefined;
   }
 
-  /** Runs a command through the log. `decode` converts its reply. */
+  get isAccepting(): boolean {
+    const isFull =
+      this.#pending.size >= limits.pendingCallsMax || this.#pendingBytes >= limits.pendingBytesMax;
+    return !isFull && !this.isOutOfSpace && this.#refusal === undefined;
+  }
+
   request<T>(argv: readonly Argument[], decode: Decode<T>, attempt?: Attempt, isPatient = false): Promise<T> {
     return this.#enqueue(decode, () => this.writer.write(argv), isPatient, attempt);
   }
 
-  /** Runs commands atomically through the log. `decode` converts the array of their replies. */
   transaction<T>(
     requests: readonly (readonly Argument[])[],
     decode: Decode<T>,
@@ -174,35 +180,25 @@ export class ShardClient {
     return this.#enqueue(decodeText, () => this.writer.writeEncoded(resp), false);
   }
 
-  /**
-   * Runs a batch of already encoded requests. Returns `undefined` without sending anything if the client is closed, out
-   * of space or at its limit of pending requests, where requests have to be rejected individually.
-   */
-  batch(batch: RequestBatch, decode: Decode<Encoded>, isPatient = false): Promise<Encoded[]> | undefined {
-    const { requests, count } = batch;
-    const isFull =
-      this.#pending.size + count > limits.pendingCallsMax || this.#pendingBytes >= limits.pendingBytesMax;
-    if (isFull || this.isOutOfSpace || this.#refusal !== undefined) return undefined;
+  batch({ requests, count }: RequestBatch, decode: Decode<Encoded>, isPatient = false): Promise<Encoded[]> {
+    if (!this.isAccepting) return this.#reject();
     this.#setPatient(isPatient);
     this.writer.writeChunk(requests, count);
-    return new Promise((resolve) => {
-      const pending = new PendingBatch(batch, decode, resolve, isPatient);
+    return new Promise((resolve, reject) => {
+      const sizeBytes = Math.ceil(requests.length / count);
+      const onFailure = this.mayTakeEffect ? undefined : reject;
+      const pending = new PendingBatch(count, sizeBytes, decode, resolve, onFailure, isPatient);
       for (let i = 0; i < count; i++) this.#pending.add(++this.#lastId, pending);
-      this.#pendingBytes += count * pending.sizeBytes;
+      this.#pendingBytes += count * sizeBytes;
       this.#written();
     });
   }
 
-  /**
-   * Resolves once this process has applied every write that was acknowledged before the call. With `asksLeader`, the
-   * leader is contacted even if this process holds a read lease.
-   */
   barrier(asksLeader = false): Promise<void> {
     if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
     return asksLeader ? this.#barriers.addForLeader() : this.#barriers.add();
   }
 
-  /** See {@link ReadBarriers.flush}. */
   flushBarrier(): void {
     this.#barriers.flush();
   }
@@ -283,16 +279,7 @@ export class ShardClient {
   }
 
   #enqueue<T>(decode: Decode<T>, write: () => void, isPatient: boolean, attempt?: Attempt): Promise<T> {
-    if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
-    if (this.isOutOfSpace) return this.#rejectForSpace();
-    if (this.#pending.size >= limits.pendingCallsMax) {
-      const text = `${limits.pendingCallsMax} requests are already pending; this one was not sent`;
-      return Promise.reject(new HoldfastError('BUSY', text));
-    }
-    if (this.#pendingBytes >= limits.pendingBytesMax) {
-      const text = `${this.#pendingBytes} bytes of requests are already pending; this one was not sent`;
-      return Promise.reject(new HoldfastError('BUSY', text));
-    }
+    if (!this.isAccepting) return this.#reject();
     this.#setPatient(isPatient);
     const { bytes, count } = this.writer;
     const error = this.#tryWrite(write);
@@ -321,6 +308,16 @@ export class ShardClient {
     if (this.writer.count > 0) this.channel.deferWake();
     this.#flush();
     this.#isPatient = isPatient;
+  }
+
+  /** Rejects a request with the reason why {@link isAccepting} is false. */
+  #reject(): Promise<never> {
+    if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
+    if (this.isOutOfSpace) return this.#rejectForSpace();
+    const isTooMany = this.#pending.size >= limits.pendingCallsMax;
+    const amount = isTooMany ? limits.pendingCallsMax : `${this.#pendingBytes} bytes of`;
+    const text = `${amount} requests are already pending; this one was not sent`;
+    return Promise.reject(new HoldfastError('BUSY', text));
   }
 
   #rejectForSpace(): Promise<never> {
@@ -439,11 +436,6 @@ export class ShardClient {
     this.channel.waitAsLeaseholder(this.shard, this.#lastId, at);
   }
 }
-
-/** Decodes replies with strings instead of Buffers. */
-export const decodeText: Decode<ReplyValue> = (replies, start) => decodeReply(replies, false, start);
-/** Decodes replies with Buffers instead of strings. */
-export const decodeBytes: Decode<ReplyValue> = (replies, start) => decodeReply(replies, true, start);
 
 function tooLarge(bytes: number): HoldfastError {
   return errorOfLine(`ERR a request of ${bytes} bytes exceeds the limit of ${REQUEST_BYTES_MAX}`);

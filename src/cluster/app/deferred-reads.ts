@@ -9,14 +9,15 @@ import { clearTimeout, setTimeout } from '../../base/timers.ts';
 import { Waiters } from '../../base/wait.ts';
 import { native } from '../../native/addon.ts';
 import type { AsyncHandle } from '../../native/addon-nonblocking.ts';
+import type { Decode, ReaderThreads } from '../../requests/logs.ts';
 import { decodeOutcome } from '../entry-payload.ts';
-import { type Decode, type Pending, PendingRequest } from './client.ts';
+import { type Pending, PendingRequest } from './client.ts';
 import type { Mailbox } from './mailbox.ts';
 
 const TIMED_OUT = 'the read took longer than timeoutMs, because it is slow or waited for a slow command';
 
 /** Creates the handles of a thread's executors, and settles the promises of their deferred reads. */
-export class DeferredReads {
+export class DeferredReads implements ReaderThreads {
   readonly #keyspaces: readonly number[];
   readonly #mailbox: Mailbox;
   readonly timeoutMs: number;
@@ -39,10 +40,6 @@ export class DeferredReads {
     return native.attachAsync(this.#keyspaces, mode, bytes, this.#mailbox.caller, this.timeoutMs);
   }
 
-  /**
-   * Starts a read with `defer`, which calls one of a handle's `defer` functions. Returns `undefined` if the handle does
-   * not allow the read now.
-   */
   start<T>(
     sizeBytes: number,
     decode: Decode<T>,

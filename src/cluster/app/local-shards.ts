@@ -1,7 +1,7 @@
-import type { ShardId } from '../../engine/router.ts';
 import { native } from '../../native/addon.ts';
 import type { CheckedOptions } from '../../options/open.ts';
 import type { MemberId } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { Clock } from '../clock.ts';
 import { limitFreshness, stalenessOf } from '../freshness.ts';
 import { newTimings, type ShardTimings } from '../timings.ts';

@@ -1,8 +1,8 @@
 import { attempt, logBug } from '../../base/bugs.ts';
 import { addDuration, histogramOf, newDurations } from '../../base/histogram.ts';
 import { within } from '../../base/wait.ts';
-import type { ShardId } from '../../engine/router.ts';
 import { native, type ReadCounts } from '../../native/addon.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { ClusterMetrics, ShardData, ShardMetrics } from '../../status/metrics.ts';
 import type { ShardStatus, StoreStatus } from '../../status/status.ts';
 import type { WorkerEvent } from '../protocol.ts';

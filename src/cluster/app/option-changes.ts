@@ -20,10 +20,11 @@ import {
   settledOptionsOf,
   unrecordedOptions,
 } from '../../options/settings.ts';
+import { afterAllShards } from '../../requests/all-shards.ts';
+import { decodeText } from '../../requests/reply-format.ts';
 import { missingBackupText, pendingOptionsText } from '../../status/problems.ts';
 import type { Reporter } from '../../status/reporter.ts';
-import { decodeText, type ShardClient } from './client.ts';
-import { afterAllShards } from './executor.ts';
+import type { ShardClient } from './client.ts';
 import type { Peer } from './peer.ts';
 
 /** The pause before another attempt, as after a full disk or while a shard has no leader. */

@@ -3,7 +3,6 @@ import type { MessagePort } from 'node:worker_threads';
 import { attempt, logBug } from '../../base/bugs.ts';
 import { HoldfastError, storeClosed } from '../../base/errors.ts';
 import { within } from '../../base/wait.ts';
-import { BlockedClients } from '../../commands/blocking/blocked-clients.ts';
 import type { Executor } from '../../commands/executor.ts';
 import type { Bulk } from '../../commands/variants.ts';
 import { hasRescue } from '../../disk/identity.ts';
@@ -17,11 +16,15 @@ import {
 } from '../../engine/engine.ts';
 import { loadKeys } from '../../engine/load.ts';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.ts';
-import { shardOfSlot } from '../../engine/router.ts';
 import { type Argument, type HandleMode, type NativeHandle, native } from '../../native/addon.ts';
 import type { PeerCredentials } from '../../net/tls.ts';
 import type { CheckedOptions } from '../../options/open.ts';
 import { emitWarning } from '../../platform/process-warning.ts';
+import { BlockedClients } from '../../requests/blocking/blocked-clients.ts';
+import { MethodExecutor } from '../../requests/method-executor.ts';
+import { RequestPath } from '../../requests/path.ts';
+import { decodeText } from '../../requests/reply-format.ts';
+import { shardOfSlot } from '../../requests/route.ts';
 import { isLeftBehind } from '../../status/disk-stall.ts';
 import type { StoreEvents } from '../../status/events.ts';
 import type { ClusterMetrics } from '../../status/metrics.ts';
@@ -31,14 +34,7 @@ import type { RespPort, StoreStatus } from '../../status/status.ts';
 import { type Clock, guardedClock } from '../clock.ts';
 import { failureOf } from '../failure.ts';
 import type { UnsafeClose, WorkerEvent } from '../protocol.ts';
-import { decodeText, type ShardClient } from './client.ts';
-import {
-  type ExecutorDeps,
-  LOCAL_READS,
-  type ReadPath,
-  ReplicatedEncodedExecutor,
-  ReplicatedExecutor,
-} from './executor.ts';
+import { ShardClient } from './client.ts';
 import { PeerMetrics } from './metrics.ts';
 import { nextAttempt, type OpenAttempt } from './open-attempt.ts';
 import { Opening } from './opening.ts';
@@ -63,7 +59,7 @@ export class PeerEngine implements Engine, Cluster {
   readonly #metrics: PeerMetrics;
   protected readonly quorum: QuorumWatch;
   readonly #blockedClients = new BlockedClients();
-  readonly #executors: ReplicatedExecutor[] = [];
+  readonly #executors: MethodExecutor[] = [];
   /**
    * Native handles by lifetime. `application` handles are released when `close()` starts. `pendingCalls` handles are
    * released at its end, because pending calls still need them.
@@ -100,7 +96,7 @@ export class PeerEngine implements Engine, Cluster {
     this.peer = new Peer({
       options,
       platform,
-      Client: this.readPath.Client,
+      Client: this.Client,
       lostData: attempt.lost !== undefined,
       keepsStaleKeys: attempt.keepsStaleKeys,
       onEvent: (event) => this.emit(event),
@@ -138,8 +134,8 @@ export class PeerEngine implements Engine, Cluster {
     this.data = this.localData();
   }
 
-  protected get readPath(): ReadPath {
-    return LOCAL_READS;
+  protected get Client(): typeof ShardClient {
+    return ShardClient;
   }
 
   protected newQuorumWatch(onChange: (isLost: boolean) => void, clock: Clock): QuorumWatch {
@@ -171,7 +167,7 @@ export class PeerEngine implements Engine, Cluster {
         (key) => peer.ended.reason ?? this.#notLeased(key),
         () => 0,
       ),
-      encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('pendingCalls', false)),
+      requestPath: () => this.#requestPath('pendingCalls', false),
       writeShard: (shard, argv) => this.#client(shard).request(argv, decodeText),
     };
   }
@@ -208,26 +204,18 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   executor(bytes: boolean): Executor {
-    const executor = new ReplicatedExecutor(this.#executorDeps('application', bytes), bytes);
+    const executor = new MethodExecutor(this.#requestPath('application', bytes), bytes);
     this.#executors.push(executor);
     return executor;
   }
 
-  /**
-   * Builds an executor's dependencies. `lifetime` says when its native handle for reads under a lease is released: at
-   * the start of `close()` (`application`) or at the end (`pendingCalls`).
-   */
-  #executorDeps(lifetime: 'application' | 'pendingCalls', bytes: boolean): ExecutorDeps {
-    const { mailbox, deferredReads } = this.peer.link;
-    return {
-      clients: mailbox.clients,
-      deferredReads,
-      afterBarrier: this.#held('pendingCalls', deferredReads.attach('afterBarrier', bytes)),
-      linearizable: this.#held(lifetime, deferredReads.attach('linearizable', bytes)),
-      blockedClients: this.#blockedClients,
-      readPath: this.readPath,
-      failFast: this.options.failFast,
-    };
+  /** `lifetime` says when the handle for reads under a lease is released. See `#handles`. */
+  #requestPath(lifetime: 'application' | 'pendingCalls', bytes: boolean): RequestPath {
+    const { link } = this.peer;
+    const logs = link.logs(bytes, this.options.failFast);
+    this.#held('pendingCalls', logs.afterBarrier);
+    const handle = this.#held(lifetime, link.deferredReads.attach('linearizable', bytes));
+    return new RequestPath(handle, this.#blockedClients, logs);
   }
 
   async start(): Promise<void> {

@@ -1,5 +1,5 @@
-import type { ShardId } from '../../engine/router.ts';
 import type { Timers } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import { type Clock, processClock } from '../clock.ts';
 
 /** A shard may be leaderless for the longer of these two durations. Even an election with split votes takes less. */

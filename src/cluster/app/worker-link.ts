@@ -7,8 +7,9 @@ import { limits } from '../../base/limits.ts';
 import { within } from '../../base/wait.ts';
 import { NO_REPLY, type SiblingRequest } from '../../engine/engine.ts';
 import { type LinkMessage, ThreadLink } from '../../native/thread-link.ts';
+import type { Logs } from '../../requests/logs.ts';
 import type { ApplicationCalls, CallerId, FromWorker, PeerInfo, ToShard, WorkerCalls } from '../protocol.ts';
-import type { ShardClient } from './client.ts';
+import { ShardClient } from './client.ts';
 import { DeferredReads } from './deferred-reads.ts';
 import { Mailbox } from './mailbox.ts';
 import { STATUS_MS } from './metrics.ts';
@@ -24,6 +25,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
   readonly deferredReads: DeferredReads;
   /** The members and the connected replicas, as the worker has last reported them. */
   peers: readonly PeerInfo[] = [];
+  readonly #Client: typeof ShardClient;
   #port: MessagePort | Worker | undefined;
   #nextConfirmation: Promise<void> | undefined;
 
@@ -32,7 +34,7 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
     keyspaces: readonly number[],
     caller: CallerId,
     timeoutMs: number,
-    Client?: typeof ShardClient,
+    Client = ShardClient,
     newMailbox = (...parts: ConstructorParameters<typeof Mailbox>) => new Mailbox(...parts),
   ) {
     // Each pending `WAITAOF` requests the status, so allow as many pending calls here as the application may have.
@@ -41,8 +43,22 @@ export class WorkerLink extends ThreadLink<ApplicationCalls, WorkerCalls> {
       { answerSibling: ({ topic, value }) => this.siblingHandlers.get(topic)?.(value) },
       limits.pendingCallsMax,
     );
+    this.#Client = Client;
     this.mailbox = newMailbox(keyspaces, caller, this.post.bind(this), Client);
     this.deferredReads = new DeferredReads(keyspaces, this.mailbox, timeoutMs);
+  }
+
+  /** Returns what a `RequestPath` needs of the logs. The caller releases the handle `afterBarrier`. */
+  logs(bytes: boolean, failFast?: boolean): Logs {
+    const { mailbox, deferredReads } = this;
+    return {
+      shards: mailbox.clients,
+      afterBarrier: deferredReads.attach('afterBarrier', bytes),
+      readerThreads: deferredReads,
+      forwarding: this.#Client.forwardingOf(mailbox.clients),
+      timeoutMs: deferredReads.timeoutMs,
+      failFast,
+    };
   }
 
   /** Starts listening on the port. `onNotice` receives every message that is not a reply, and `fail` any exception. */

@@ -3,8 +3,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { logBug } from '../../base/bugs.ts';
 import type { LogHistory } from '../../disk/log-history.ts';
-import type { ShardId } from '../../engine/router.ts';
 import type { LogIndex, Milliseconds, Term } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { BackupStatus } from '../../status/status.ts';
 import type { ManifestResult, NewManifest, Target } from '../archive/archive.ts';
 import { MANIFEST_INTERVALS, NO_ENTRY, type ShardProgress, type Writer } from '../archive/layout.ts';

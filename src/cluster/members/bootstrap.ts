@@ -12,11 +12,11 @@ import {
 } from '../../base/json-shape.ts';
 import { type ArchiveOrigin, RESTORED_START } from '../../disk/archive-origin.ts';
 import type { BootstrapRecord } from '../../disk/identity.ts';
-import type { ShardId } from '../../engine/router.ts';
 import { decodeJson } from '../../net/codec/json-body.ts';
 import { FIRST_SHARD_RECOVERY, MEMBER } from '../../net/configuration-shapes.ts';
 import { firstConfiguration, type Member, votersOf } from '../../raft/configuration.ts';
 import type { MemberId, Timers } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import { processClock } from '../clock.ts';
 
 /** Caps the ancestor cluster ids in a `BootstrapRecord`, because they are sent in the size-limited handshake. */

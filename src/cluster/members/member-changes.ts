@@ -8,7 +8,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../base/errors.ts';
 import type { LeaveRequest, MemberChange, MemberReply, MemberRequest } from '../../engine/member-requests.ts';
-import type { ShardId } from '../../engine/router.ts';
 import type { LinkPeer } from '../../net/link.ts';
 import {
   type Configuration,
@@ -23,6 +22,7 @@ import {
 } from '../../raft/configuration.ts';
 import { majority } from '../../raft/quorum.ts';
 import type { Debug, MemberId, Milliseconds } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import { diskStallOf } from '../../status/disk-stall.ts';
 import type { Clock } from '../clock.ts';
 import { isCurrent, readiestOf } from '../followers.ts';

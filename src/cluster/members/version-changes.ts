@@ -1,9 +1,9 @@
 import { HoldfastError } from '../../base/errors.ts';
 import { type VersionRange, versionError } from '../../disk/entry-version.ts';
 import type { MemberReply } from '../../engine/member-requests.ts';
-import type { ShardId } from '../../engine/router.ts';
 import { type ClusterVersion, versionOf } from '../../raft/configuration.ts';
 import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { VersionStatus } from '../../status/status.ts';
 import type { Clock } from '../clock.ts';
 import type { GroupClock } from '../shard/group-clock.ts';

@@ -4,7 +4,6 @@
  */
 
 import type { MemberReply } from '../../engine/member-requests.ts';
-import type { ShardId } from '../../engine/router.ts';
 import {
   type Configuration,
   isNew,
@@ -14,6 +13,7 @@ import {
   rowOf,
 } from '../../raft/configuration.ts';
 import type { MemberId } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { MoveProgress, MoveStatus } from '../../status/partial.ts';
 import { activityText, moveText, progressText } from '../../status/partial.ts';
 import type { LeaderReports } from '../leader-reports.ts';

@@ -3,9 +3,10 @@
  * All functions are pure, so every leader of shard 0 plans the same moves from the same configuration. Load is not
  * measured: a balanced table never changes.
  */
-import type { ShardId } from '../../engine/router.ts';
+
 import { isNew, type Member, type Placed, type PlacementTable } from '../../raft/configuration.ts';
 import { invariant } from '../../raft/invariant.ts';
+import type { ShardId } from '../../requests/route.ts';
 
 /** A change to the members that host one shard. Without `from` it adds a copy, and without `to` it removes one. */
 export interface PlannedMove {

@@ -6,7 +6,6 @@
 
 import { HoldfastError } from '../../base/errors.ts';
 import type { Connections, PlannedRecovery, ShardCopy, Survey } from '../../engine/partial-requests.ts';
-import type { ShardId } from '../../engine/router.ts';
 import { type Configuration, revisionOf, rowOf, type ShardRecovery } from '../../raft/configuration.ts';
 import {
   GENERATIONS_PER_CLUSTER,
@@ -16,6 +15,7 @@ import {
 } from '../../raft/partial/generation.ts';
 import { hasQuorum } from '../../raft/quorum.ts';
 import type { EntryId, MemberId } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import { NO_ENTRY } from '../archive/layout.ts';
 import { refused } from '../members/member-changes.ts';
 

@@ -2,7 +2,7 @@
  * How a shard's leader brings its voters in line with the shard's row: the members that the placement table assigns to
  * it (rule H6).
  */
-import type { ShardId } from '../../engine/router.ts';
+
 import {
   type Configuration,
   type Member,
@@ -14,6 +14,7 @@ import {
 } from '../../raft/configuration.ts';
 import type { Electorate } from '../../raft/quorum.ts';
 import type { MemberId } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { ShardReport } from '../protocol.ts';
 
 /** What the leader of a shard knows about the processes. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ShardId } from '../../engine/router.ts';
 import { type Configuration, revisionOf } from '../../raft/configuration.ts';
+import type { ShardId } from '../../requests/route.ts';
 
 /**
  * Tracks since which revision (shard 0's count of membership changes) each shard's assigned members, its row in the

@@ -5,8 +5,8 @@
  * from the lease clock.
  */
 
-import type { ShardId } from '../../engine/router.ts';
 import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { DriverStatus } from '../protocol.ts';
 import type { ConnectedPeer, Network } from '../transport.ts';
 

@@ -13,9 +13,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { ShardId } from '../../engine/router.ts';
 import { rollCallGenerationOf } from '../../raft/generation.ts';
 import type { Debug, EntryId, MemberId, Milliseconds, Position, Term } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { Clock } from '../clock.ts';
 import type { PeerList } from '../discovery/peer-list.ts';
 import type { Membership } from '../members/membership.ts';

@@ -1,7 +1,7 @@
 /** Observes the leaders of one shard, and reports changes as events. It does no I/O. */
 
-import type { ShardId } from '../../engine/router.ts';
 import type { MemberId, Message, RaftStatus, Term } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { WorkerEvent } from '../protocol.ts';
 
 /**

@@ -1,6 +1,5 @@
 import { addDuration, type Durations } from '../../base/histogram.ts';
 import type { VersionRange } from '../../disk/entry-version.ts';
-import type { ShardId } from '../../engine/router.ts';
 import type { Configuration } from '../../raft/configuration.ts';
 import { Condition, Field } from '../../raft/native-log.ts';
 import type { Raft } from '../../raft/raft.ts';
@@ -15,6 +14,7 @@ import type {
   Ready,
   Term,
 } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { Clock } from '../clock.ts';
 import type { DigestReport } from '../comparison.ts';
 import type { SessionId } from '../entry-payload.ts';

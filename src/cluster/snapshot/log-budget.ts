@@ -1,5 +1,5 @@
 import { limits } from '../../base/limits.ts';
-import type { ShardId } from '../../engine/router.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { Allowance } from '../shard/compaction.ts';
 import { replayBytesMax, replayMsMax } from './replay-cost.ts';
 

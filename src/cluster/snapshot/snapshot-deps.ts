@@ -1,9 +1,9 @@
 /** The parts of a shard that its snapshots use. */
 
 import type { FullVolume } from '../../disk/full-volume.ts';
-import type { ShardId } from '../../engine/router.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { EntryId, LogIndex, MemberId } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { Clock } from '../clock.ts';
 import type { Failure, Fault } from '../protocol.ts';
 import type { ShardHooks } from '../shard/hooks.ts';

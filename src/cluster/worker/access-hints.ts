@@ -1,8 +1,8 @@
 import { Waiters } from '../../base/wait.ts';
-import type { ShardId } from '../../engine/router.ts';
 import { native } from '../../native/addon.ts';
 import { decodeHints, encodeHints, type HintMessage } from '../../net/codec/hint-codec.ts';
 import type { MemberId } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { Work } from '../../status/progress.ts';
 import type { DriverStatus, WorkerSetup } from '../protocol.ts';
 import type { Network } from '../transport.ts';

@@ -1,8 +1,8 @@
 /** Keeps `open()` waiting while this process applies the writes that arrived during its start (rule C13). */
 
 import { delay } from '../../base/wait.ts';
-import type { ShardId } from '../../engine/router.ts';
 import type { LogIndex, Milliseconds } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import { ProgressWatch, type Work } from '../../status/progress.ts';
 import type { Clock } from '../clock.ts';
 

@@ -1,7 +1,7 @@
 import type { DiskThread } from '../../disk/disk-thread.ts';
-import type { ShardId } from '../../engine/router.ts';
 import { electorateOf, quorumOf } from '../../raft/configuration.ts';
 import type { Debug, MemberId } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import { type DiskWait, describeDiskWait, diskWaitCause, diskWaitOf } from '../../status/disk-stall.ts';
 import type { PostFromShard } from '../protocol.ts';
 import type { ShardDriver } from '../shard/shard-driver.ts';

@@ -4,9 +4,9 @@
  * driver has asked for one. With a disk thread and no frames to send, the logs are lent while this thread sleeps.
  */
 
-import type { ShardId } from '../../engine/router.ts';
 import type { NativeLogs } from '../../native/addon.ts';
 import type { MemberId, Milliseconds } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { Clock } from '../clock.ts';
 import type { ShardDriver } from '../shard/shard-driver.ts';
 import type { Network } from '../transport.ts';

@@ -1,10 +1,10 @@
 import type { BootstrapRecord } from '../../disk/identity.ts';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.ts';
-import type { ShardId } from '../../engine/router.ts';
 import type { NativePageRequest } from '../../native/addon.ts';
 import type { PeerConnection } from '../../net/peer-link.ts';
 import { type Configuration, type Member, versionOf } from '../../raft/configuration.ts';
 import type { Debug, Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import { type Work, workText } from '../../status/progress.ts';
 import type { RespPort } from '../../status/status.ts';
 import { repeat } from '../clock.ts';

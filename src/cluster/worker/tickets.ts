@@ -1,9 +1,9 @@
 import { attempt } from '../../base/bugs.ts';
-import type { ShardId } from '../../engine/router.ts';
 import { native } from '../../native/addon.ts';
 import type { WakeUps } from '../../native/wake-up-socket.ts';
 import { decodeTickets, encodeTickets, type LineTickets } from '../../net/codec/ticket-codec.ts';
 import type { MemberId } from '../../raft/types.ts';
+import type { ShardId } from '../../requests/route.ts';
 import type { Clock } from '../clock.ts';
 import type { WorkerSetup } from '../protocol.ts';
 import type { ConnectedPeer, Network } from '../transport.ts';

@@ -4,11 +4,11 @@ import { isBug } from '../../base/bugs.ts';
 import { stopwatchMs } from '../../base/histogram.ts';
 import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.ts';
 import { timeSlice } from '../../native/time-slice.ts';
-import { valueRunner } from '../blocking/blocked-clients.ts';
 import { failureOf } from '../call-error.ts';
 import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.ts';
 import type { Definition } from '../definition.ts';
 import type { AttemptRunner, Executor, Request } from '../executor.ts';
+import { valueRunner } from '../executor.ts';
 import {
   type BlockingCommands,
   type BlockingDefinition,
@@ -63,7 +63,7 @@ export class AsyncCommands<B extends Bulk> {
     // The attempts of a blocking command are not calls of their own.
     this.#runner = {
       ...valueRunner(executor.reads, bytes, (request) => executor.execute(request)),
-      canTimeOut: executor.canTimeOut ?? false,
+      canTimeOut: executor.hasLog ?? false,
       findsNothing: executor.findsNothing?.bind(executor),
     };
   }

@@ -34,7 +34,7 @@ function throwCause(error: HoldfastError, requests: readonly Request[]): void {
 /** The error for an invalid request. It does not depend on the content of the keyspace. */
 function malformed({ argv }: Request): HoldfastError | undefined {
   try {
-    native.slotsOf(argv);
+    native.keysOf(argv);
     return undefined;
   } catch (error) {
     if (error instanceof HoldfastError) return error;

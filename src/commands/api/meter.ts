@@ -94,7 +94,7 @@ export class Meter {
   readonly errors = new Map<string, number>();
   /** Calls without a result yet. */
   pending = 0;
-  /** {@link Executor.yields} of the metered executor. */
+  /** Whether a loop of reads yields to the event loop. See {@link Executor.hasLog}. */
   yields = false;
   readonly #store: string;
   readonly #observers = new Set<Observer>();
@@ -148,7 +148,7 @@ export class Meter {
   /** Returns an executor that records the requests for `inner`. */
   around(inner: Executor): Executor {
     const { blockedClients, reads } = inner;
-    this.yields = inner.yields ?? false;
+    this.yields = inner.hasLog ?? false;
     const newWatch = inner.watch?.bind(inner);
     return {
       reads,

@@ -5,10 +5,10 @@ import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/add
 import { answered } from '../../native/answered.ts';
 import type { ReadHandle } from '../../native/read-handle.ts';
 import { bytes } from '../arguments.ts';
-import { type BlockedClients, valueRunner } from '../blocking/blocked-clients.ts';
 import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.ts';
 import type { Definition } from '../definition.ts';
 import type { Request, RequestRunner } from '../executor.ts';
+import { type BlockingExecutor, valueRunner } from '../executor.ts';
 import {
   type BlockingCommands,
   type BlockingDefinition,
@@ -159,7 +159,7 @@ install(ReadOnlyCommands.prototype satisfies FastPathApi<ReadHandle<Bulk>>, read
 export interface WritableBackend<B extends Bulk> extends Backend<B> {
   readonly handle: NativeHandle<B>;
   /** The callers that are blocked by commands such as `BLPOP`. */
-  readonly blockedClients: BlockedClients;
+  readonly blockedClients: BlockingExecutor;
 }
 
 // `install` below adds the methods that the interface declares.
@@ -171,7 +171,7 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
   /** @internal The handle of a {@link WritableBackend} also has the functions that write. */
   declare readonly [HANDLE]: NativeHandle<B>;
   readonly #bytes: boolean;
-  readonly #blockedClients: BlockedClients;
+  readonly #blockedClients: BlockingExecutor;
   readonly #runner: RequestRunner = {
     execute: async ({ argv }) => answered(this[HANDLE].call(argv)),
     transaction: async (requests) => this.#runTogether(requests),

@@ -3,7 +3,6 @@
 import { HoldfastError } from '../../base/errors.ts';
 import { stopwatchMs } from '../../base/histogram.ts';
 import { nextTurn } from '../../base/timers.ts';
-import { shardOfSlot } from '../../engine/router.ts';
 import {
   type KeyBatch,
   type KeyQuery,
@@ -12,6 +11,7 @@ import {
   type ValueWindow,
 } from '../../native/addon.ts';
 import { inspectWhenUnlocked } from '../../native/inspection.ts';
+import { shardOfSlot } from '../../requests/route.ts';
 import { type Database, KEY_TYPES, type KeyType, PAGE_ROWS } from '../protocol.ts';
 import { entriesBackward, membersBackward, type PartReader } from './backward.ts';
 import type { KeyRules } from './key-rules.ts';

@@ -10,6 +10,7 @@ import { storedStatus } from '../../engine/upstream-status.ts';
 import { native, type SlowThresholds } from '../../native/addon.ts';
 import { greatestLimit } from '../../native/collection-limits.ts';
 import type { CheckedRespOptions } from '../../options/resp.ts';
+import { RESP } from '../../requests/reply-format.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import { shareUsers } from '../acl/gate.ts';
 import { ACL_SETTINGS } from '../acl/settings.ts';
@@ -136,7 +137,7 @@ export function allSettings(server: ServerContext): Settings {
  * never fails, and without a majority it gives up after {@link CONFIRM_MS}.
  */
 async function untilSettingsAreCurrent(client: Client, server: ServerContext): Promise<void> {
-  const read = async () => server.executor.execute(requestOf(['DBSIZE']), 2, 'quickest');
+  const read = async () => server.requestPath.execute(requestOf(['DBSIZE']), RESP[2]);
   const barrier = read().then(
     () => true,
     (error) => logBug(error) ?? true,
@@ -230,7 +231,7 @@ export async function applySettings(changes: Settings, server: ServerContext): P
   const replicated = [...changes].filter(([name]) => ofKeyspace.has(name));
   if (replicated.length > 0) {
     const request = requestOf(['HOLDFAST.CONFIG', ...replicated.flat()]);
-    const reply = await server.executor.execute(request, 2, 'quickest');
+    const reply = await server.requestPath.execute(request, RESP[2]);
     if (reply !== encode.OK) return String(reply);
   }
   noteUnsaved(

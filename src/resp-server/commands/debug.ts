@@ -6,6 +6,7 @@ import { requestOf } from '../../commands/client-api.ts';
 import { native } from '../../native/addon.ts';
 import { wallMsOf } from '../../native/keyspace-clock.ts';
 import { withoutTouch } from '../../native/no-touch.ts';
+import { RESP } from '../../requests/reply-format.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import { decodeOrThrow, decodeReply } from '../../resp/codec/reply.ts';
 import type { Client, ServerContext } from '../client.ts';
@@ -54,10 +55,10 @@ async function digestOfShards(_: readonly Buffer[], __: Client, { store }: Serve
   return encode.status(total.toString(16).padStart(DIGEST_DIGITS, '0'));
 }
 
-const digestsOfValues: Run = async ([, , ...keys], { database }, { executor }) => {
+const digestsOfValues: Run = async ([, , ...keys], { database }, { requestPath }) => {
   const digestOf = async (key: Buffer): Promise<string> => {
     const request = { ...requestOf(['HOLDFAST.DIGESTVALUE', key]), database };
-    return String(decodeOrThrow(await executor.execute(request, 2, 'quickest')));
+    return String(decodeOrThrow(await requestPath.execute(request, RESP[2])));
   };
   const digests = await Promise.all(keys.map(digestOf));
   return encode.array(digests.map((hex) => encode.status(hex.padStart(DIGEST_DIGITS, '0'))));
@@ -83,11 +84,11 @@ export function killScript(_: readonly Buffer[], __: Client, { keyspaces }: Serv
 }
 
 /** Clients parse all of these fields. The address of the value stays secret. */
-const describeValue: Run = async ([, , key = Buffer.alloc(0)], { database }, { executor, keyspaces }) => {
+const describeValue: Run = async ([, , key = Buffer.alloc(0)], { database }, { requestPath, keyspaces }) => {
   // If another process runs these reads, `DUMP` marks the key as used. So it comes last.
   const commands = [['OBJECT', 'IDLETIME'], ['OBJECT', 'ENCODING'], ['DUMP']];
   const requests = commands.map((words) => ({ ...requestOf([...words, key]), database }));
-  const reply = await withoutTouch(() => executor.transaction(requests, 0, 'quickest'));
+  const reply = await withoutTouch(() => requestPath.transaction(requests, RESP[0]));
   const values = decodeReply(encode.bytesOf(reply), true);
   if (!Array.isArray(values)) return String(reply);
   const [idleTime, encoding, payload] = values;
@@ -101,7 +102,7 @@ const describeValue: Run = async ([, , key = Buffer.alloc(0)], { database }, { e
   return encode.status(`Value at:0x0 refcount:1 encoding:${encoding} ${size} ${access}`);
 };
 
-const populate: Run = async (argv, { database }, { executor }) => {
+const populate: Run = async (argv, { database }, { requestPath }) => {
   if (argv.length > 5) return wrongSubcommand(argv);
   const prefix = argv[3] ?? Buffer.from('key');
   const count = Number(integerOf(argv[2]) ?? -1);
@@ -112,7 +113,7 @@ const populate: Run = async (argv, { database }, { executor }) => {
   const create = async (index: number): Promise<string> => {
     const key = Buffer.concat([prefix, Buffer.from(`:${index}`)]);
     const value = Buffer.concat([Buffer.from(`value:${index}`)], size || undefined);
-    return String(await executor.execute({ ...requestOf(['SETNX', key, value]), database }, 2, 'quickest'));
+    return String(await requestPath.execute({ ...requestOf(['SETNX', key, value]), database }, RESP[2]));
   };
   const step = Math.min(BATCH_KEYS, Math.ceil(BATCH_BYTES / (prefix.length + size)));
   for (let first = 0; first < count; first += step) {

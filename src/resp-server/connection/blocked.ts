@@ -1,8 +1,10 @@
 /** Blocking commands of Redis clients. */
 
 import { nextTick } from '../../base/timers.ts';
-import { type AttemptRunner, Cancellation, type EncodedExecutor } from '../../commands/executor.ts';
+import { type AttemptRunner, Cancellation } from '../../commands/executor.ts';
 import { type Encoded, native } from '../../native/addon.ts';
+import type { RequestPath } from '../../requests/path.ts';
+import { RESP } from '../../requests/reply-format.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import { decodeOrThrow } from '../../resp/codec/reply.ts';
 import type { Client, UnblockKind } from '../client.ts';
@@ -36,7 +38,7 @@ function afterOtherReplies(reply: Encoded): Promise<Encoded> {
 
 /** Starts a blocking command of the store. */
 export function blockedRequest(
-  executor: EncodedExecutor,
+  path: RequestPath,
   request: ClientRequest,
   timeoutMs: number | undefined,
   client: Client,
@@ -46,15 +48,15 @@ export function blockedRequest(
   const mayHaveWrites = client.blocking.requests.size > 0;
   const nothing = protocol === 2 ? '*-1\r\n' : '_\r\n';
   const runner: AttemptRunner<Encoded> = {
-    handle: executor.handle,
+    handle: path.handle,
     // A client that took over a patient attempt would lose its timeout.
-    format: `RESP${protocol}${executor.isPatient ? ' patient' : ''}`,
+    format: `RESP${protocol}${path.isPatient ? ' patient' : ''}`,
     database,
     nothing,
-    canTimeOut: executor.timeoutMs !== undefined,
+    canTimeOut: path.timeoutMs !== undefined,
     // The connection is blocked, so none of its writes can overtake a read at a barrier.
-    run: (attempt) => executor.execute({ ...attempt, database, keepsOrder: false }, protocol, 'quickest'),
-    findsNothing: (attempt, keys) => executor.findsNothing?.(attempt, keys, mayHaveWrites) ?? false,
+    run: (attempt) => path.execute({ ...attempt, database, keepsOrder: false }, RESP[protocol]),
+    findsNothing: (attempt, keys) => path.findsNothing(attempt, keys, mayHaveWrites),
     decode: (reply) => native.transcodeReply(reply, protocol),
     isNothing: (reply) => NOTHING.includes(reply),
     valueOf: decodeOrThrow,
@@ -62,14 +64,14 @@ export function blockedRequest(
   };
   const signal = new Cancellation();
   // If one of the functions below has aborted the wait, the reason of the signal is the reply.
-  const reply = executor.blockedClients
+  const reply = path.blockedClients
     .wait(request, runner, { timeoutMs, signal })
     .catch((thrown) =>
       signal.reason !== undefined && thrown === signal.reason ? signal.reason : encode.failure(thrown),
     );
   client.blocking.requests.add(request.argv);
   void reply.then(() => client.blocking.requests.delete(request.argv));
-  const repliesLast = client.origin.isInProcess && executor.batch !== undefined;
+  const repliesLast = client.origin.isInProcess && path.logs !== undefined;
   return {
     reply: repliesLast ? reply.then(afterOtherReplies) : reply,
     unblock: (kind) => signal.abort(kind === 'TIMEOUT' ? nothing : UNBLOCKED),

@@ -67,6 +67,8 @@ export class Connection implements ClientConnection {
   #inTransitBytes = 0;
   /** A request that can only run after the pending ones. */
   #deferred: Buffer[] | undefined;
+  /** Whether the input continues with a pipeline that can only run after the pending requests. */
+  #hasDeferredPipeline = false;
   #output = '';
   /** Whether the client has closed its side of the connection. */
   #inputEnd = false;
@@ -229,6 +231,10 @@ export class Connection implements ClientConnection {
     this.#socket.destroy();
   }
 
+  get #hasDeferred(): boolean {
+    return this.#deferred !== undefined || this.#hasDeferredPipeline;
+  }
+
   get #hasWaits(): boolean {
     return this.#dispatcher.waits.size > 0;
   }
@@ -263,9 +269,9 @@ export class Connection implements ClientConnection {
 
   /** Passes on the requests of `piece` that have to wait. Those that have started already have their intents. */
   #announceWrites(piece: Buffer): void {
-    if (this.#deferred === undefined) return;
+    if (!this.#hasDeferred) return;
     const waiting = piece.subarray(Math.max(0, piece.length - this.inputBytes));
-    this.#dispatcher.announceWrites(waiting.length < piece.length ? this.#deferred : [], waiting);
+    this.#dispatcher.announceWrites((waiting.length < piece.length && this.#deferred) || [], waiting);
   }
 
   /** Runs the requests that can run now, and sends the replies that are ready. */
@@ -318,7 +324,7 @@ export class Connection implements ClientConnection {
     if (this.#isOutputFull && this.#socket.writableLength > 0) return true;
     // Requests that arrive behind a deferred one must start in the same turn as it. If they stayed in the socket, each
     // piece with a read and a write would wait for the commit of the previous piece.
-    if (this.#mayAccept && (this.#deferred === undefined || this.inputBytes < READ_AHEAD_BYTES)) return true;
+    if (this.#mayAccept && (!this.#hasDeferred || this.inputBytes < READ_AHEAD_BYTES)) return true;
     return this.#dispatcher.readsBacklog;
   }
 
@@ -335,7 +341,7 @@ export class Connection implements ClientConnection {
 
   /** Runs one request or pipeline. Returns false if the input has no complete one, or if it has to wait. */
   #acceptNext(): boolean {
-    if (this.#deferred === undefined && this.#acceptPipeline()) return true;
+    if (this.#deferred === undefined && this.#acceptPipeline()) return !this.#hasDeferredPipeline;
     const argv = this.#deferred ?? this.#nextRequest();
     if (argv === undefined) return false;
     if (argv.length === 0) return true;
@@ -365,16 +371,17 @@ export class Connection implements ClientConnection {
     if (this.#deferred === undefined && this.inputBytes + this.#inTransitBytes === 0)
       this.#dispatcher.inputStarted();
     // If more requests could run, the remaining bytes are an incomplete request.
-    if (this.#inputEnd && this.#deferred === undefined && this.#mayAccept) this.#ended = true;
+    if (this.#inputEnd && !this.#hasDeferred && this.#mayAccept) this.#ended = true;
   }
 
-  /** Returns whether any requests were started. */
+  /** Returns false if the next request is not part of a pipeline. */
   #acceptPipeline(): boolean {
     const pipeline = this.#parser.offer(this.#dispatcher.startPipeline);
+    this.#hasDeferredPipeline = pipeline !== undefined && pipeline.replies === undefined;
     if (pipeline === undefined) return false;
     const { replies, count, bytes } = pipeline;
     if (replies instanceof Promise) this.#addPromise(replies, count, bytes, []);
-    else this.#addReply(replies, []);
+    else if (replies !== undefined) this.#addReply(replies, []);
     return true;
   }
 

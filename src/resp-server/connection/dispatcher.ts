@@ -1,16 +1,23 @@
 /**
- * Runs the requests of a Redis client: commands of the connection, transactions, and commands of the store. Several requests
- * can run at the same time, but they take effect in their order.
+ * Checks the requests of a Redis client, runs the commands of the connection, and collects transactions. Commands of the
+ * store go on to `src/requests/`, which keeps their order.
  */
 
 import { attempt } from '../../base/bugs.ts';
 import { type HoldfastError, REDACTED, takesPassword } from '../../base/errors.ts';
+import { stopwatchMs } from '../../base/histogram.ts';
 import { keptArguments } from '../../base/kept-bytes.ts';
 import { watchRequest } from '../../commands/api/watch.ts';
 import { inspectBlocking, mayBlock } from '../../commands/blocking/blocking-request.ts';
-import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.ts';
+import type { Request } from '../../commands/executor.ts';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.ts';
 import type { CommandFact, Encoded } from '../../native/addon.ts';
+import { timeSlice } from '../../native/time-slice.ts';
+import { Commands } from '../../requests/operation.ts';
+import { RequestOrder } from '../../requests/order.ts';
+import type { RequestPath } from '../../requests/path.ts';
+import { type StartedPipeline, startPipeline } from '../../requests/pipeline.ts';
+import { RESP } from '../../requests/reply-format.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import { GOODBYE, GOODBYE_AFTER_FAULT, GOODBYE_PUSH } from '../../resp/codec/goodbye.ts';
 import { ACL_GATE } from '../acl/gate.ts';
@@ -27,10 +34,7 @@ import { TRUSTED } from '../users/users.ts';
 import { type Blocked, blockedCommand, blockedRequest } from './blocked.ts';
 import { DEBUGGER_GATE, noteDebugRequest } from './debugger-gate.ts';
 import { MessageBarrier } from './message-barrier.ts';
-import { type MayStart, type Pipeline, Pipelines } from './pipeline.ts';
 import { RefusedScripts } from './refused-scripts.ts';
-import { ReplyBudget } from './reply-budget.ts';
-import { ShardOrder } from './shard-order.ts';
 import { StallWatch } from './stall-watch.ts';
 import { Supervisor } from './supervisor.ts';
 import { TransactionQueue } from './transaction-queue.ts';
@@ -66,56 +70,35 @@ const NO_INPUT = Buffer.alloc(0);
 /** How many commands of a waiting transaction get intents, so that a long one does not block the event loop. */
 const ANNOUNCED_MAX = 256;
 
-/** What a subclass can replace. */
-interface Parts {
-  readonly budget: ReplyBudget;
-  newPipelines(mayStart: MayStart): Pipelines;
-}
-
 /** The dispatcher of a connection. */
 export class Dispatcher {
   /** Blocking commands that do not block the connection. */
   readonly waits = new Waits();
   readonly stall: StallWatch;
   readonly #supervisor: Supervisor;
-  readonly #pipelines: Pipelines;
-  readonly #executor: EncodedExecutor;
+  readonly #path: RequestPath;
   protected readonly client: Client;
   protected readonly server: ServerContext;
   readonly #watched: WatchedKeys;
   readonly #messageBarrier: MessageBarrier;
   readonly #refusedScripts = new RefusedScripts();
-  protected readonly budget: ReplyBudget;
-  readonly #order: ShardOrder;
+  readonly #order: RequestOrder;
   #queue: TransactionQueue | undefined;
-  /**
-   * Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`.
-   */
-  protected logRequests = 0;
-  protected barrierReads = 0;
-  /** Whether a request has become pending in this turn. Further reads of the turn share its barrier or log entry. */
-  #hasNewRequest = false;
-  /** Whether a write has its intent, but may still be in transit or in the input. */
-  #hasAnnouncedWrites = false;
   #blocked: Blocked | undefined;
   /** Whether a command of the server is running, alone or in a transaction. No other request runs meanwhile. */
   #exclusive = false;
-  /** Whether the writes of a transaction with such commands are in flight. `logRequests` does not count them. */
+  /** Whether the writes of a transaction with such commands are in flight. `#order` does not count them. */
   #isMixedWriting = false;
   #ended = false;
 
-  constructor(executor: EncodedExecutor, client: Client, server: ServerContext, parts?: Parts) {
-    this.#executor = executor;
-    this.stall = new StallWatch(executor);
-    this.#watched = new WatchedKeys(executor);
+  constructor(path: RequestPath, client: Client, server: ServerContext) {
+    this.#path = path;
+    this.#order = new RequestOrder(path, client);
+    this.stall = new StallWatch(path);
+    this.#watched = new WatchedKeys(path);
     this.#messageBarrier = new MessageBarrier(client, server);
     this.client = client;
     this.server = server;
-    this.budget = parts?.budget ?? new ReplyBudget(executor);
-    this.#order = new ShardOrder(client, server.keyspaces.length);
-    const mayStart: MayStart = (shard, onlyReads) =>
-      this.#order.admits(shard) && redirectionOf(shard, onlyReads, client, server) === undefined;
-    this.#pipelines = parts?.newPipelines(mayStart) ?? new Pipelines(executor, client, mayStart);
     this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
   }
 
@@ -143,7 +126,7 @@ export class Dispatcher {
 
   /** See `ClientConnection.awaitsLog`. */
   get awaitsLog(): boolean {
-    return this.logRequests > 0 || this.#isMixedWriting;
+    return this.#order.step === 'log' || this.#isMixedWriting;
   }
 
   /** Whether the next request waits for other clients: for a push to a key, or for the end of `CLIENT PAUSE`. */
@@ -189,10 +172,10 @@ export class Dispatcher {
    * so one user's login can wait for the sync of another user's write, while the browser already follows its redirect.
    */
   announceWrites(argv: readonly Buffer[], input: Buffer): void {
-    if (this.logRequests + this.barrierReads === 0 || !this.#mayAnnounce) return;
+    if (this.#order.isIdle || !this.#mayAnnounce) return;
     if (this.#queue !== undefined && nameOf(argv[0]) === 'EXEC')
-      for (const queued of this.#queue.argvs.slice(0, ANNOUNCED_MAX)) this.#announce(queued, NO_INPUT);
-    this.#announce(argv, input);
+      for (const queued of this.#queue.argvs.slice(0, ANNOUNCED_MAX)) this.#order.announce(queued, NO_INPUT);
+    this.#order.announce(argv, input);
   }
 
   /**
@@ -202,19 +185,15 @@ export class Dispatcher {
    */
   announceInTransit(piece: Buffer): void {
     // The client has awaited `MULTI`, so it may take any time to send `EXEC`.
-    const awaitsExec = this.#queue !== undefined && this.logRequests + this.barrierReads === 0;
+    const awaitsExec = this.#queue !== undefined && this.#order.isIdle;
     // The caller is the application's client, which must get the error of a failed store as a reply.
-    if (!awaitsExec && !this.awaitsClients && this.#mayAnnounce) attempt(() => this.#announce([], piece));
+    if (!awaitsExec && !this.awaitsClients && this.#mayAnnounce)
+      attempt(() => this.#order.announce([], piece));
   }
 
   /** A write that is going to be refused or paused would delay the readers of its key until the intent lapses. */
   get #mayAnnounce(): boolean {
-    if (this.#executor.announceWrites === undefined || this.#supervisor.pausesWrites) return false;
-    return this.#passesGates && !this.#executor.refuses?.([]);
-  }
-
-  #announce(argv: readonly Buffer[], input: Buffer): void {
-    if (this.#executor.announceWrites?.(argv, input)) this.#hasAnnouncedWrites = true;
+    return this.#path.logs !== undefined && !this.#supervisor.pausesWrites && this.#passesGates;
   }
 
   /** Whether the client's requests need no checks that only {@link dispatch} makes, such as that of their permissions. */
@@ -224,38 +203,29 @@ export class Dispatcher {
 
   /** Called when all requests of the input have started. */
   inputStarted(): void {
-    this.#hasAnnouncedWrites = false;
-  }
-
-  /**
-   * Makes a read ahead of announced writes use the log, unless it can run immediately. At a barrier, it could wait for
-   * the intent of a write that is waiting for this very read.
-   */
-  #aheadOfWrites(request: Request): Request {
-    if (!this.#hasAnnouncedWrites || this.#executor.refuses?.([request])) return request;
-    return { ...request, keepsOrder: true };
+    this.#order.hasAnnouncedWrites = false;
   }
 
   /** Starts the requests of the input that need no {@link dispatch}. Returns `undefined` if the first one does. */
-  readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
+  readonly startPipeline = (input: Buffer, start: number): StartedPipeline | undefined => {
     const isWaiting = this.#blocked !== undefined || this.#exclusive;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
-    if (this.#overdueReply !== undefined || (this.barrierReads > 0 && this.awaitsLease)) return undefined;
-    if (!this.#passesGates) return undefined;
-    const pipeline = this.#pipelines.start(input, start, {
-      inLog: this.logRequests,
-      atBarrier: this.barrierReads,
-      hasNewRequest: this.#hasNewRequest,
-      hasAnnouncedWrites: this.#hasAnnouncedWrites,
-    });
-    if (pipeline?.replies instanceof Promise) {
-      const isLogged = !pipeline.awaitsBarrier;
-      this.#order.add(pipeline.shard);
-      this.#count(isLogged, 1);
-      void pipeline.replies.then(() => this.#count(isLogged, -1));
-    }
+    if (this.#overdueReply !== undefined || !this.#passesGates) return undefined;
+    const { database, protocol, info, cluster } = this.client;
+    const needsLeader = cluster.isEnabled && !cluster.readsAnyShard;
+    const settings = { database, protocol, label: info.label, needsLeader, isServed: this.#isServed };
+    const pipeline = startPipeline(this.#order, input, start, settings);
+    this.#noteTimeSlice();
+    if (pipeline?.replies !== undefined) info.lastCommand = pipeline.lastCommand;
     return pipeline;
   };
+
+  readonly #isServed = (shard: number, onlyReads: boolean): boolean =>
+    redirectionOf(shard, onlyReads, this.client, this.server) === undefined;
+
+  #noteTimeSlice(): void {
+    if (this.#path.logs !== undefined) timeSlice.note(stopwatchMs());
+  }
 
   /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
   dispatch(argv: readonly Buffer[]): Dispatched {
@@ -264,6 +234,7 @@ export class Dispatcher {
       this.client.connection.destroy();
       return '';
     }
+    this.#noteTimeSlice();
     const reply = this.#dispatchChecked(argv);
     if (this.client.info.lastCommand === 'script|debug') noteDebugRequest(argv, this.client);
     return reply;
@@ -336,7 +307,7 @@ export class Dispatcher {
     if (!dispatch.includes('ordered')) return run(this.client, this.server);
     // Commands such as `CONFIG SET` use the log.
     if (this.#overdueReply !== undefined && flags.includes('admin')) return this.#overdueReply;
-    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
+    if (!this.#order.admitsAlone()) return undefined;
     if (dispatch.includes('waits')) {
       return this.#waitFor(blockedCommand((signal) => run(this.client, this.server, signal)));
     }
@@ -385,7 +356,9 @@ export class Dispatcher {
   #watch(keys: readonly Buffer[]): Dispatched {
     if (this.#queue !== undefined) return encode.error('ERR WATCH inside MULTI is not allowed');
     if (this.#overdueReply === undefined)
-      return this.#run([watchRequest('0', keys)], true, () => this.#watched.add(keys, this.client.database));
+      return this.#order.startWith([watchRequest('0', keys)], () =>
+        this.#watched.add(keys, this.client.database),
+      );
     this.#watched.fail();
     return this.#overdueReply;
   }
@@ -430,14 +403,12 @@ export class Dispatcher {
     }
     if (this.#overdueReply !== undefined) return this.#refuseCommand('EXEC', this.#overdueReply);
     const writes = queue.writes || this.#watched.any;
-    const requests = queue.requests.map((request) => this.#aheadOfWrites(this.#withCaller(request, writes)));
-    if (writes) this.noteWrites(requests);
+    const requests = queue.requests.map((request) => this.#withCaller(request, writes));
     if (requests.length < queue.length) return this.#execMixed(queue, requests);
-    if (!writes && !this.admitsReads(requests)) return undefined;
     const { protocol } = this.client;
-    return this.#run(this.#watched.guard(requests), writes, (strategy) => {
+    return this.#order.startWith(this.#watched.guard(requests), (plan) => {
       try {
-        return this.#watched.exec(requests, protocol, strategy);
+        return this.#watched.exec(requests, protocol, plan);
       } finally {
         this.#setQueue(undefined);
       }
@@ -446,13 +417,13 @@ export class Dispatcher {
 
   /** Runs a transaction that contains commands of the connection. All earlier requests must have ended. */
   #execMixed(queue: TransactionQueue, requests: readonly Request[]): Dispatched {
-    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
+    if (!this.#order.admitsAlone(requests)) return undefined;
     this.#exclusive = true;
     // The flag is cleared before the commands of the connection run, or a `CLIENT PAUSE` among them would wait for itself.
     const runStored = async (): Promise<Encoded> => {
       this.#isMixedWriting = queue.writes;
       try {
-        return await this.#watched.exec(requests, 0, 'quickest');
+        return await this.#watched.exec(requests, 0);
       } finally {
         this.#isMixedWriting = false;
       }
@@ -472,37 +443,20 @@ export class Dispatcher {
 
   #execute(argv: readonly Buffer[], command: CommandFact, database = this.client.database): Dispatched {
     if (this.#overdueReply !== undefined) return this.#overdueReply;
-    const { protocol } = this.client;
-    if (command.write) this.noteWrites([{ argv, command }]);
     const wait = inspectBlocking({ argv, command });
     if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
-    // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
-    if (this.logRequests > 0 && !command.write && command.keys === 'all') return undefined;
-    const origin = this.client.tracking?.origin;
-    const called = this.#withCaller({ argv, command, database, origin }, command.write);
-    const request = command.keys === 'all' ? called : this.#aheadOfWrites(called);
-    if (!command.write && !this.admitsRead(request)) return undefined;
-    if (this.client.cluster.isEnabled && command.isPerNode)
-      return this.#run([request], command.write, (strategy) =>
-        executeOnOwnShards({ ...request, argv }, strategy, this.client, this.server),
-      );
-    return this.#run([request], command.write, (strategy) =>
-      this.#executor.execute(request, protocol, strategy),
+    const { client, server } = this;
+    const request = this.#withCaller(
+      { argv, command, database, origin: client.tracking?.origin },
+      command.write,
     );
+    if (client.cluster.isEnabled && command.isPerNode)
+      return this.#order.startWith([request], (plan) =>
+        executeOnOwnShards({ ...request, argv }, plan, client, server),
+      );
+    return this.#order.start(Commands.command(request, RESP[client.protocol], this.#path.shardCount));
   }
 
-  /** Returns whether a read may start now, and reserves the memory for its reply. */
-  protected admitsRead(request: Request): boolean {
-    return (this.logRequests === 0 && this.barrierReads === 0) || this.budget.reserve(request);
-  }
-
-  /** Returns whether a transaction that only reads may start now. */
-  protected admitsReads(_requests: readonly Request[]): boolean {
-    return true;
-  }
-
-  /** Called before requests that write. */
-  protected noteWrites(_requests: readonly Request[]): void {}
   /** Called with the flags of each command that the connection runs itself. */
   protected noteOwnCommand(_flags: readonly string[]): void {}
 
@@ -530,8 +484,8 @@ export class Dispatcher {
 
   /** Runs a blocking command. All earlier requests must have ended. */
   #block(request: ClientRequest, timeoutMs: number | undefined): Dispatched {
-    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
-    const blocked = blockedRequest(this.#executor, request, timeoutMs, this.client);
+    if (!this.#order.admitsAlone([request])) return undefined;
+    const blocked = blockedRequest(this.#path, request, timeoutMs, this.client);
     this.client.blocking.hasTimeout = timeoutMs !== undefined;
     return this.#waitFor(blocked);
   }
@@ -548,80 +502,13 @@ export class Dispatcher {
 
   /** Starts a blocking command that does not block the connection. All earlier requests must have ended. */
   #startWait([, id, ...argv]: readonly Buffer[]): Dispatched {
-    if (this.logRequests > 0 || this.barrierReads > 0) return undefined;
     const command = storeCommandOf(nameOf(argv[0]));
     if (command === undefined || !mayBlock(command)) return unknownCommand(argv, this.server);
+    if (!this.#order.admitsAlone([{ argv, command }])) return undefined;
     if (this.waits.has(String(id))) return encode.error('ERR another wait has this id');
-    this.noteWrites([{ argv, command }]);
     const request = { argv: keptArguments<never>(argv), command };
-    this.waits.add(String(id), blockedRequest(this.#executor, request, undefined, this.client));
+    this.waits.add(String(id), blockedRequest(this.#path, request, undefined, this.client));
     return encode.OK;
-  }
-
-  /**
-   * Starts a request of the store so that it cannot overtake earlier ones. A write waits until no read waits for a barrier.
-   * Unless a read {@link awaitsLease}, it takes the same path as the pending requests: the log, or a barrier.
-   * These rules order the requests of one shard, so `requests` also wait for the pending ones of other shards.
-   */
-  #run(
-    requests: readonly Request[],
-    writes: boolean,
-    start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>,
-  ): Dispatched {
-    if (this.#executor.refuses?.(requests)) {
-      // A refused write has no effect, so it needs no place in the order. The log would refuse a read, too.
-      if (writes) return Promise.resolve(start('log')).catch(encode.failure);
-      if (this.logRequests > 0) return undefined;
-    }
-    const keepsOrder = requests[0]?.keepsOrder === true;
-    if (writes ? this.barrierReads > 0 : this.awaitsLease) return undefined;
-    if (keepsOrder && this.barrierReads > 0) return undefined;
-    if (!this.#order.admits(requests)) return undefined;
-    const strategy = this.logRequests > 0 ? 'log' : this.barrierReads > 0 ? 'barrier' : 'quickest';
-    const reply = start(strategy);
-    if (!(reply instanceof Promise)) return reply;
-    this.#order.add(requests);
-    return this.#counted(reply, writes || keepsOrder || strategy === 'log');
-  }
-
-  async #counted(reply: Promise<Encoded>, logged: boolean): Promise<Encoded> {
-    this.#count(logged, 1);
-    try {
-      const encoded = await reply;
-      this.budget.received(encoded);
-      return encoded;
-    } catch (thrown) {
-      return encode.failure(thrown);
-    } finally {
-      this.#count(logged, -1);
-    }
-  }
-
-  #count(isLogged: boolean, change: number): void {
-    if (isLogged) this.logRequests += change;
-    else this.barrierReads += change;
-    if (this.logRequests === 0 && this.barrierReads === 0) {
-      this.budget.release();
-      this.#order.release();
-    }
-    if (change < 0 || this.#hasNewRequest) return;
-    this.#hasNewRequest = true;
-    void Promise.resolve().then(() => {
-      this.#hasNewRequest = false;
-    });
-  }
-
-  /**
-   * Whether the next read waits for the pending requests, so that it can use a lease afterwards. Suppose that a busy
-   * client sends a read while each barrier or log entry is in flight. If each of these reads began another one, a request
-   * would always be pending, and the client would never read from memory again.
-   *
-   * Reads do not wait while a readable shard has no lease. That shard may have lost its majority, and its pending
-   * requests would hold up those of the other shards until they time out.
-   */
-  protected get awaitsLease(): boolean {
-    if (this.logRequests + this.barrierReads === 0 || this.#hasNewRequest) return false;
-    return this.#executor.handle.asksForLease();
   }
 }
 

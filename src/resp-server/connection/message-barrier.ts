@@ -34,7 +34,7 @@ export class MessageBarrier {
       return false;
     if (request === this.#request || this.#coveredInputAtMs === lastCommandAtMs) return this.#isPending;
     this.#coveredInputAtMs = lastCommandAtMs;
-    const barrier = passesBarrier(this.#server, 'DBSIZE', 'quickest');
+    const barrier = passesBarrier(this.#server, 'DBSIZE', { asksLeader: false });
     if (typeof barrier === 'boolean') return false;
     this.#isPending = true;
     this.#request = request;

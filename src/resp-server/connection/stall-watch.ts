@@ -2,8 +2,8 @@
 
 import { HoldfastError } from '../../base/errors.ts';
 import { stopwatchMs } from '../../base/histogram.ts';
-import type { EncodedExecutor } from '../../commands/executor.ts';
 import type { Encoded } from '../../native/addon.ts';
+import type { RequestPath } from '../../requests/path.ts';
 import * as encode from '../../resp/codec/encode.ts';
 
 /** The reply to a request that has reached its deadline, with or without a Redis code in front. */
@@ -17,13 +17,13 @@ interface Timeouts {
   readonly lastAtMs: number;
 }
 
-type Executor = Pick<EncodedExecutor, 'timeoutMs'>;
+type Path = Pick<RequestPath, 'timeoutMs'>;
 
 /**
  * What a new connection inherits from the others. A peer without a leader disconnects its clients once, and the requests
  * that they resend have already sat through a timeout.
  */
-const latestTimeouts = new WeakMap<Executor, Timeouts>();
+const latestTimeouts = new WeakMap<Path, Timeouts>();
 
 /**
  * A request has no deadline until it starts, and it may have to wait for the earlier ones, to keep their order or
@@ -36,19 +36,19 @@ const latestTimeouts = new WeakMap<Executor, Timeouts>();
  * So no request sits through more than two timeouts. Its age alone would not do: the age of unread input is unknown, and
  * requests rightly wait for long in a bulk load, behind `BLPOP`, or during `CLIENT PAUSE`.
  *
- * A patient connection (rule X8) has its own executor without `timeoutMs`, so it neither records nor inherits a stall.
+ * A patient connection (rule X8) has its own request path without `timeoutMs`, so it neither records nor inherits a stall.
  */
 export class StallWatch {
   readonly #timeoutMs: number;
-  readonly #executor: Executor;
+  readonly #path: Path;
   #timeouts: Timeouts | undefined;
   /** The reply to the requests that were waiting at the latest timeout, and the size of the input that came later. */
   #overdue: { readonly reply: string; laterBytes: number } | undefined;
 
-  constructor(executor: Executor) {
-    this.#executor = executor;
-    this.#timeoutMs = executor.timeoutMs ?? Number.POSITIVE_INFINITY;
-    this.#timeouts = latestTimeouts.get(executor);
+  constructor(path: Path) {
+    this.#path = path;
+    this.#timeoutMs = path.timeoutMs ?? Number.POSITIVE_INFINITY;
+    this.#timeouts = latestTimeouts.get(path);
   }
 
   /** Whether a request has timed out recently. A success does not end a stall, because it may be that of another shard. */
@@ -69,7 +69,7 @@ export class StallWatch {
     if (nowMs - startedAtMs < this.#timeoutMs / 2) return;
     const firstAtMs = this.#timeouts && this.isStalled ? this.#timeouts.firstAtMs : nowMs;
     this.#timeouts = { firstAtMs, lastAtMs: nowMs };
-    latestTimeouts.set(this.#executor, this.#timeouts);
+    latestTimeouts.set(this.#path, this.#timeouts);
     if (startedAtMs >= firstAtMs)
       this.#overdue = { reply: encode.failure(new HoldfastError(code, NOT_STARTED)), laterBytes: 0 };
   }

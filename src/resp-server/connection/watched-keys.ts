@@ -1,6 +1,9 @@
 import { Watcher } from '../../commands/api/watch.ts';
-import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.ts';
+import type { Request } from '../../commands/executor.ts';
 import type { Encoded, ReplyEncoding } from '../../native/addon.ts';
+import type { RequestPath } from '../../requests/path.ts';
+import type { Plan } from '../../requests/plan.ts';
+import { RESP } from '../../requests/reply-format.ts';
 import * as encode from '../../resp/codec/encode.ts';
 
 type Pending = Encoded | Promise<Encoded>;
@@ -23,13 +26,13 @@ function andThen(start: () => Pending, next: (reply: Encoded) => Encoded): Pendi
 
 /** The keys that a client watches from `WATCH` until its next `EXEC` or `UNWATCH`. */
 export class WatchedKeys {
-  readonly #executor: EncodedExecutor;
+  readonly #path: RequestPath;
   #watcher: Watcher | undefined;
   /** Whether a `WATCH` has failed. A client with pipelining may not notice it, so `EXEC` must not run. */
   #hasFailed = false;
 
-  constructor(executor: EncodedExecutor) {
-    this.#executor = executor;
+  constructor(path: RequestPath) {
+    this.#path = path;
   }
 
   /** Whether `EXEC` has a condition, and therefore goes through the log. */
@@ -70,19 +73,19 @@ export class WatchedKeys {
   }
 
   /** Runs a transaction, and ends all watches. Returns a null reply if a watched key has changed. */
-  exec(requests: readonly Request[], protocol: ReplyEncoding, strategy: ReadStrategy): Pending {
+  exec(requests: readonly Request[], protocol: ReplyEncoding, plan?: Plan): Pending {
     const watcher = this.#watcher;
     if (watcher === undefined) {
       return requests.length === 0
         ? encode.array([])
-        : this.#executor.transaction(requests, protocol, strategy);
+        : this.#path.transaction(requests, RESP[protocol], plan);
     }
     if (this.#hasFailed) {
       this.clear();
       return encode.error('EXECABORT Transaction discarded because WATCH has failed.');
     }
     this.#watcher = undefined;
-    const start = () => this.#executor.transaction(watcher.guard(requests), protocol, strategy);
+    const start = () => this.#path.transaction(watcher.guard(requests), RESP[protocol], plan);
     return andThen(start, (reply) => {
       if (startsWith(reply, CONFLICT)) return encode.nilArray(protocol);
       if (startsWith(reply, '-')) watcher.release((request) => this.#execute(request));
@@ -91,6 +94,6 @@ export class WatchedKeys {
   }
 
   #execute(request: Request): Pending {
-    return this.#executor.execute(request, 2, 'log');
+    return this.#path.execute(request, RESP[2]);
   }
 }

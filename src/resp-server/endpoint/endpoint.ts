@@ -108,7 +108,7 @@ export class Endpoint {
       store,
       counters: this.counters,
       clientSettings: this.#clientSettings,
-      executor: data.encodedExecutor(),
+      requestPath: data.requestPath(),
       status: () => store.status(),
       otherThread: async (name, args) => this.#link?.call('task', name, args),
       shareUsers: async (change) => this.sharedUsers?.changed(change),

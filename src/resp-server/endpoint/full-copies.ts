@@ -1,5 +1,5 @@
 import { Reader } from '../../commands/feeds/local-sources.ts';
-import { SLOTS } from '../../engine/router.ts';
+import { SLOTS } from '../../requests/route.ts';
 import { keyspaceFields } from '../commands/keyspace-info.ts';
 import { disksWith, followersWith } from '../commands/wait.ts';
 import type { Distribution } from '../distribution.ts';

@@ -185,11 +185,17 @@ export class MemorySocket extends Duplex {
   #push(bytes: Buffer): void {
     this.#unsentBytes -= bytes.length;
     try {
-      if (!this.#other.destroyed) this.#isOtherFull = !this.#other.push(bytes);
+      if (!this.#other.destroyed) this.#isOtherFull = !this.#other.#receive(bytes);
     } finally {
       // A listener of the application may have thrown.
       this.#continueWriting();
     }
+  }
+
+  /** Like `push`, which would schedule a tick for each piece, and would keep some pieces until then. */
+  #receive(bytes: Buffer): boolean {
+    const isTaken = this.readableFlowing && this.readableLength === 0 && this.readableEncoding === null;
+    return (isTaken && this.emit('data', bytes)) || this.push(bytes);
   }
 
   #continueWriting(): void {

@@ -2,9 +2,9 @@ import type { Duplex } from 'node:stream';
 import { HoldfastError, storeClosed } from '../../base/errors.ts';
 import { limits } from '../../base/limits.ts';
 import { within } from '../../base/wait.ts';
-import type { EncodedExecutor } from '../../commands/executor.ts';
 import { native } from '../../native/addon.ts';
 import { descriptorOf, writeText } from '../../net/socket-io.ts';
+import type { RequestPath } from '../../requests/path.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import type { StoreStatus } from '../../status/status.ts';
 import { PROTECTED } from '../acl/gate.ts';
@@ -41,7 +41,7 @@ export interface SharedSetup
 
 /** What the server needs of its store. */
 export interface RespDependencies extends SharedSetup {
-  readonly executor: EncodedExecutor;
+  readonly requestPath: RequestPath;
   status(): Promise<StoreStatus>;
   readonly store: StoreServices;
   readonly counters: SharedCounters;
@@ -53,15 +53,15 @@ export interface RespDependencies extends SharedSetup {
   readonly recentTopology?: ServerContext['recentTopology'];
 }
 
-const plainDispatcher = (client: Client, server: ServerContext, executor = server.executor): Dispatcher =>
+const plainDispatcher = (client: Client, server: ServerContext, path = server.requestPath): Dispatcher =>
   server.distribution === FULL_COPIES
-    ? new Dispatcher(executor, client, server)
-    : new PartialModeDispatcher(executor, client, server);
+    ? new Dispatcher(path, client, server)
+    : new PartialModeDispatcher(path, client, server);
 
 /** For a connection whose data commands wait out an outage (rule X8). Server commands such as `CONFIG SET` still time out. */
 export function patientDispatcher(socket: Duplex): typeof plainDispatcher {
   const hasGone = () => socket.destroyed;
-  return (client, server) => plainDispatcher(client, server, server.executor.patient?.(hasGone));
+  return (client, server) => plainDispatcher(client, server, server.requestPath.patient(hasGone));
 }
 
 /** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
@@ -73,7 +73,7 @@ export class RespServer {
   readonly #limits: ClientLimits;
 
   constructor(dependencies: RespDependencies) {
-    const { leaderReads } = dependencies.executor;
+    const leaderReads = dependencies.requestPath.logs?.forwarding;
     const nodeSteps = dependencies.discovery?.isCluster ? CLUSTER_STEPS : FULL_COPIES;
     const distribution =
       leaderReads === undefined ? FULL_COPIES : partialModeDistribution(leaderReads, nodeSteps);

@@ -4,8 +4,7 @@ import type { AddressInfo, Server, Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { limits } from '../../base/limits.ts';
 import { attachEngine } from '../../cluster/app/attached-engine.ts';
-import { LOCAL_READS } from '../../cluster/app/executor.ts';
-import { LEADER_READS } from '../../cluster/partial/app/read-path.ts';
+import { PartialModeClient } from '../../cluster/partial/app/forwarding.ts';
 import { ThreadLink } from '../../native/thread-link.ts';
 import { Acceptor, startsTls } from '../../net/acceptor.ts';
 import { formatAddress, isLoopback } from '../../net/address.ts';
@@ -28,7 +27,7 @@ const HANDSHAKE_LIMITS = { timeoutMs: 10_000, pendingMax: limits.respConnections
 if (parentPort === null) throw new Error('this file is the entry point of a worker thread');
 const setup: RespWorkerSetup = workerData;
 const isPartialMode = setup.attachment.status.placement !== undefined;
-const engine = attachEngine(setup.attachment, isPartialMode ? LEADER_READS : LOCAL_READS);
+const engine = attachEngine(setup.attachment, isPartialMode ? PartialModeClient : undefined);
 const counters = new SharedCounters(setup.counters);
 const clientSettings = sharedClientSettings(setup.clientSettings);
 const listeners: Server[] = [];
@@ -48,7 +47,7 @@ const server: RespServer = new RespServer({
   ...setup.shared,
   counters,
   clientSettings,
-  executor: engine.executor,
+  requestPath: engine.requestPath,
   status: () => engine.status(),
   store: new Proxy({} as StoreServices, {
     get:

@@ -1,7 +1,7 @@
 /** The topology of a cluster in which shards fail separately, and move. */
 import type { LeaderReads } from '../../commands/partial-reads.ts';
-import { shardOfSlot } from '../../engine/router.ts';
 import { majority } from '../../raft/quorum.ts';
+import { shardOfSlot } from '../../requests/route.ts';
 import { array, bulk, record } from '../../resp/codec/encode.ts';
 import type { StoreStatus } from '../../status/status.ts';
 import type { Client, ServerContext } from '../client.ts';

@@ -8,21 +8,14 @@ import type { Client, ServerContext } from '../client.ts';
 import { connectedNames } from '../commands/wait.ts';
 import type { Goal } from '../distribution.ts';
 
-const WRITTEN_SHARDS = new WeakMap<Client, Set<number>>();
-
-/** Records that a client has written to a shard. */
-export function noteWrite(client: Client, shard: number): void {
-  WRITTEN_SHARDS.getOrInsertComputed(client, () => new Set()).add(shard);
-}
-
 /**
  * Selects the shards that the client has written to. A connection without writes waits for all shards, because
  * `store.waitaof` and pools send the command on a connection of its own.
  */
 export async function awaitedStatus(client: Client, server: ServerContext): Promise<StoreStatus> {
-  const written = WRITTEN_SHARDS.get(client);
+  const written = client.writtenShards;
   const status = await server.status();
-  return { ...status, shards: status.shards.filter(({ shard }) => written?.has(shard) ?? true) };
+  return { ...status, shards: status.shards.filter(({ shard }) => written.size === 0 || written.has(shard)) };
 }
 
 /**

@@ -12,6 +12,7 @@ import { checkCopyIsComplete } from '../../engine/upstream-status.ts';
 import { type NativeBacklogReader, native } from '../../native/addon.ts';
 import { wakeUpSocket } from '../../native/wake-up-socket.ts';
 import { formatAddress, splitAddress } from '../../net/address.ts';
+import { RESP } from '../../requests/reply-format.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import { errorOfLine } from '../../resp/codec/reply.ts';
 import type { Client, ServerContext } from '../client.ts';
@@ -35,7 +36,9 @@ export interface RedisReplicaOptions extends SnapshotOptions {
 
 /** Resolves when this process has applied all acknowledged writes of all shards, and has all data. */
 export async function catchUp(server: ServerContext): Promise<void> {
-  const reply = String(await server.executor.execute(requestOf(['DBSIZE']), 2, 'barrier'));
+  const reply = String(
+    await server.requestPath.execute({ ...requestOf(['DBSIZE']), barrier: 'any' }, RESP[2]),
+  );
   if (reply.startsWith('-')) throw errorOfLine(`ERR ${reply.slice(1).trim()}`);
   checkCopyIsComplete(server.keyspaces);
 }

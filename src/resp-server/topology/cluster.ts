@@ -1,7 +1,8 @@
 /** `CLUSTER`, `READONLY`, `READWRITE` and `ASKING`. */
-import { firstSlotOf, SLOTS } from '../../engine/router.ts';
+
 import { native } from '../../native/addon.ts';
 import { formatNodeAddress } from '../../net/address.ts';
+import { firstSlotOf, SLOTS } from '../../requests/route.ts';
 import { array, bulk, error, integer, OK, record, verbatim } from '../../resp/codec/encode.ts';
 import type { Client, ServerContext } from '../client.ts';
 import {

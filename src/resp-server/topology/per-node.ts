@@ -7,10 +7,11 @@
 
 import { nextTurn } from '../../base/timers.ts';
 import { requestOf } from '../../commands/client-api.ts';
-import type { ReadStrategy } from '../../commands/executor.ts';
 import { subcommandOf } from '../../commands/facts.ts';
-import { shardOfSlot } from '../../engine/router.ts';
 import { type Encoded, native } from '../../native/addon.ts';
+import type { Plan } from '../../requests/plan.ts';
+import { RESP } from '../../requests/reply-format.ts';
+import { shardOfSlot } from '../../requests/route.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import { decodeMessages, decodeOrThrow, splitArray } from '../../resp/codec/reply.ts';
 import type { Client, ServerContext } from '../client.ts';
@@ -48,13 +49,13 @@ const NO_MASTER_TO_COUNT = encode.error(
 /** Runs a request on the shards of this master. After `READONLY`, a replica reads the shards of its master. */
 export function executeOnOwnShards(
   request: ClientRequest,
-  strategy: ReadStrategy,
+  plan: Plan,
   client: Client,
   server: ServerContext,
 ): Encoded | Promise<Encoded> {
   const { argv, command } = request;
   const run = (changes = {}) =>
-    server.executor.execute({ ...request, ...changes }, client.protocol, strategy);
+    server.requestPath.execute({ ...request, ...changes }, RESP[client.protocol], plan);
   const topology = server.recentTopology?.();
   if (topology === undefined) return run();
   const { self, masters } = topology;
@@ -72,7 +73,7 @@ export function executeOnOwnShards(
   }
   const runOn = (shards: readonly number[]) => {
     if (shards.length === masters.length) return run();
-    return command.write ? run({ shards }) : readShards(request, shards, client, server);
+    return shards.length > 0 ? run({ shards }) : replyWithoutShards(command.name, client);
   };
   if (!command.write && takesReplicaForMaster(topology, client)) {
     // The client adds the counts of its masters, so the count of all keys is only right if there is a single master.
@@ -198,14 +199,8 @@ function keyOfEvent(parts: readonly Buffer[]): Buffer | undefined {
   return form === 'event' ? text : channel?.subarray(prefix.length);
 }
 
-async function readShards(
-  request: ClientRequest,
-  shards: readonly number[],
-  client: Client,
-  server: ServerContext,
-): Promise<Encoded> {
-  if (shards.length > 0) return server.executor.execute({ ...request, shards }, client.protocol, 'barrier');
-  const { name } = request.command;
+/** Returns the reply to a read of all keys on a peer that covers no shard. */
+function replyWithoutShards(name: string, client: Client): Encoded {
   if (name === 'scan') return pageOf(FIRST_CURSOR);
   return name === 'keys'
     ? encode.array([])
@@ -220,12 +215,12 @@ export async function* keysInSlot(
   client: Client,
   server: ServerContext,
 ): AsyncIterable<Buffer> {
-  const { executor, keyspaces, clients } = server;
+  const { requestPath, keyspaces, clients } = server;
   const shard = shardOfSlot(slot, keyspaces.length);
   const first = native.joinScanCursor({ shard, cursor: FIRST_CURSOR });
   for (let cursor = first; clients.has(client.id); await nextTurn()) {
     const request = { ...requestOf(['SCAN', cursor, 'COUNT', STEP_KEYS]), database: client.database };
-    const reply = await executor.execute(request, 2, 'quickest');
+    const reply = await requestPath.execute(request, RESP[2]);
     const [next, keys] = decodeOrThrow(reply) as [Buffer, Buffer[]];
     yield* keys.filter((key) => native.slotOf(key) === slot);
     cursor = String(next);

@@ -3,9 +3,9 @@
  * harm. During an election, requests wait for the new leader.
  */
 
-import { shardOfSlot } from '../../engine/router.ts';
 import { native } from '../../native/addon.ts';
 import { formatNodeAddress } from '../../net/address.ts';
+import { shardOfSlot } from '../../requests/route.ts';
 import * as encode from '../../resp/codec/encode.ts';
 import type { Client, ServerContext } from '../client.ts';
 import type { Gate } from '../gate.ts';
@@ -58,7 +58,7 @@ export function redirectionOfRequest(
     return undefined;
   const slots = keysOf(argv, command).map((key) => native.slotOf(key));
   const [shard, ...others] = new Set(slots.map((slot) => shardOfSlot(slot, topology.masters.length)));
-  // For keys of several shards, the executor returns `CROSSSLOT`.
+  // For keys of several shards, the request path returns `CROSSSLOT`.
   if (shard === undefined || others.length > 0) return undefined;
   const isRead = onlyReads(command);
   const node = redirectionOf(shard, isRead, client, server);

@@ -5,9 +5,9 @@ import { isIP } from 'node:net';
 import { rethrowBug } from '../../base/bugs.ts';
 import { within } from '../../base/wait.ts';
 import { requestOf } from '../../commands/client-api.ts';
-import type { ReadStrategy } from '../../commands/executor.ts';
 import { type Address, isAnyAddress, parseAddress, splitAddress } from '../../net/address.ts';
 import { majority } from '../../raft/quorum.ts';
+import { RESP } from '../../requests/reply-format.ts';
 import { onePerName } from '../../status/peers.ts';
 import type { PeerStatus, StoreStatus } from '../../status/status.ts';
 import type { Client, ServerContext } from '../client.ts';
@@ -151,13 +151,16 @@ export function confirmedInTime<T>(read: Promise<T>): Promise<T | undefined> {
 
 /** Returns whether the read `command` succeeds within {@link CONFIRM_MS}. Returns no promise if it needs no barrier. */
 export function passesBarrier(
-  { executor }: ServerContext,
+  { requestPath }: ServerContext,
   command: string,
-  strategy: ReadStrategy = 'leader',
+  { asksLeader = true } = {},
 ): boolean | Promise<boolean> {
   const isSuccess = (reply: unknown): boolean => !String(reply).startsWith('-');
   try {
-    const reply = executor.execute(requestOf([command]), 2, strategy);
+    const reply = requestPath.execute(
+      { ...requestOf([command]), barrier: asksLeader ? 'leader' : undefined },
+      RESP[2],
+    );
     if (!(reply instanceof Promise)) return isSuccess(reply);
     return confirmedInTime(reply).then((value) => value !== undefined && isSuccess(value));
   } catch (error) {

@@ -1,10 +1,10 @@
 /** Replaces the data of a store by the RDB file of a full synchronization. */
 
 import { HoldfastError } from '../../base/errors.ts';
-import { shardOfSlot } from '../../engine/router.ts';
 import type { StreamPosition } from '../../engine/upstream-status.ts';
 import { readAuxFields } from '../../rdb/aux-fields.ts';
 import { LIBRARY_SLOT, type RequestStats, type RequestsOptions, records, requests } from '../../rdb/index.ts';
+import { shardOfSlot } from '../../requests/route.ts';
 import { BATCH_BYTES, REQUEST_BYTES_MAX, type RoutedRequest, type ShardWriter } from './shards.ts';
 
 /** Options of {@link loadCopy}. */

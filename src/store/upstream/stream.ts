@@ -1,8 +1,8 @@
 import { HoldfastError, protocolError } from '../../base/errors.ts';
 import { limits } from '../../base/limits.ts';
 import { factOf } from '../../commands/facts.ts';
-import { routeOf } from '../../engine/router.ts';
 import type { StreamPosition } from '../../engine/upstream-status.ts';
+import { routeOf } from '../../requests/route.ts';
 import { excerpt, nameOf } from '../../resp/codec/arguments.ts';
 import { ProtocolError } from '../../resp/codec/protocol-error.ts';
 import { encodeCommand } from '../../resp/codec/request-encoder.ts';
@@ -91,8 +91,7 @@ function shardOf(argv: Argv, shards: number): number | 'all' {
   if (command === undefined) throw refusal('NOT_SUPPORTED', argv, 'is not supported by holdfast');
   if (command.keys === 'all') return 'all';
   try {
-    const route = routeOf(argv, command, shards);
-    return route === 'any' ? 0 : route;
+    return routeOf({ argv }, shards);
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
     throw refusal(error.code, argv, `is refused: ${error.message}`);

@@ -39,7 +39,7 @@ export class TestDispatcher extends Dispatcher {
   #isMute = false;
 
   constructor(client: Client, server: ServerContext, supervision: Supervision) {
-    super(server.executor, client, server);
+    super(server.requestPath, client, server);
     this.#supervision = supervision;
   }
 

@@ -1,9 +1,10 @@
 /** Creates a store in memory without waiting, for set-up files and constructors, which cannot use `await`. */
-import type { EncodedExecutor } from '../../commands/executor.ts';
+
 import { memoryEngine } from '../../engine/memory-engine.ts';
 import { EngineParts } from '../../engine/parts.ts';
 import { native } from '../../native/addon.ts';
 import { type CheckedOptions, checkOpenOptions, type OpenOptions } from '../../options/open.ts';
+import type { RequestPath } from '../../requests/path.ts';
 import { Health } from '../../status/health.ts';
 import { Keyspace } from '../../store/keyspace.ts';
 import { StoreEmitter } from '../../store/monitoring/emitter.ts';
@@ -16,7 +17,7 @@ export interface MemoryStore {
   readonly keys: Keyspace;
   readonly options: CheckedOptions;
   /** Runs the commands of Redis clients. */
-  readonly executor: EncodedExecutor;
+  readonly requestPath: RequestPath;
 }
 
 /**
@@ -46,5 +47,5 @@ export function createMemoryStore(
   }
   // Otherwise `store.health` would report `opening` forever.
   void Health.whileOpening(null, async () => store);
-  return { store, keys, options: checked, executor: data.encodedExecutor() };
+  return { store, keys, options: checked, requestPath: data.requestPath() };
 }

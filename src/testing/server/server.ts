@@ -54,7 +54,7 @@ export class TestServer {
   /** The settings before the first `CONFIG` of a client. Reading them for each new store would take too long. */
   #initialSettings: Settings | undefined;
 
-  constructor({ store, keys, executor, options }: MemoryStore, host: string, checked: CheckedTestOptions) {
+  constructor({ store, keys, requestPath, options }: MemoryStore, host: string, checked: CheckedTestOptions) {
     const counters = new SharedCounters();
     counters.set('port', OWN_PORT);
     this.#options = checked;
@@ -67,7 +67,7 @@ export class TestServer {
       store: store.services(),
       counters,
       clientSettings: sharedClientSettings(),
-      executor,
+      requestPath,
       status: () => store.status(),
       otherThread: undefined,
     });

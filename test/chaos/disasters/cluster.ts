@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpenOptions, StoreStatus } from 'holdfast';
-import { shardOfSlot } from '../../../dist/engine/router.js';
 import { native } from '../../../dist/native/addon.js';
+import { shardOfSlot } from '../../../dist/requests/route.js';
 import { freePeers } from '../../support/cluster.ts';
 import { nowMs } from '../history.ts';
 import type { Application, Platform } from '../platform.ts';

@@ -2,10 +2,11 @@ import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../../src/base/errors.ts';
 import { limits } from '../../../src/base/limits.ts';
-import { type Channel, decodeText, ShardClient } from '../../../src/cluster/app/client.ts';
+import { type Channel, ShardClient } from '../../../src/cluster/app/client.ts';
 import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
 import { CallerId, type ToShard } from '../../../src/cluster/protocol.ts';
 import { Attempt } from '../../../src/commands/executor.ts';
+import { decodeText } from '../../../src/requests/reply-format.ts';
 import { encodeOutcome } from '../../support/payloads.ts';
 
 /** `posted` has the messages and the request chunks of the client, in their order. */

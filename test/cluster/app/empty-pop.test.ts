@@ -3,7 +3,7 @@ import { type OpenOptions, open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ShardClient } from '../../../dist/cluster/app/client.js';
-import { ReplicatedExecutor } from '../../../dist/cluster/app/executor.js';
+import { MethodExecutor } from '../../../dist/requests/method-executor.js';
 import { emptyDirectory } from '../../disk/directories.ts';
 import { ask, infoOf } from '../../resp-server/ask.ts';
 import { RawClient } from '../../resp-server/raw-client.ts';
@@ -171,11 +171,11 @@ test('blocked clients get pushed elements in order, before an RPOP that follows 
 });
 
 test('a push that is applied right after the read wakes the client', async () => {
-  const { findsNothing } = ReplicatedExecutor.prototype;
-  using read = vi.spyOn(ReplicatedExecutor.prototype, 'findsNothing');
+  const { findsNothing } = MethodExecutor.prototype;
+  using read = vi.spyOn(MethodExecutor.prototype, 'findsNothing');
   const store = await opened();
   using client = await RawClient.connect(store.respAddress);
-  read.mockImplementation(function (this: ReplicatedExecutor, ...args) {
+  read.mockImplementation(function (this: MethodExecutor, ...args) {
     const isEmpty = findsNothing.apply(this, args);
     client.command('RPUSH', 'a', 'element');
     while (store.local.llen('a') === 0);

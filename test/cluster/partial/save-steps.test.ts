@@ -6,7 +6,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { decodeText } from '../../../src/cluster/app/client.ts';
 import { processClock } from '../../../src/cluster/clock.ts';
 import { saveShards } from '../../../src/cluster/partial/app/save-shards.ts';
 import {
@@ -23,6 +22,7 @@ import type { ToShard } from '../../../src/cluster/protocol.ts';
 import { SnapshotStore } from '../../../src/cluster/snapshot/snapshot-store.ts';
 import { FrameKind } from '../../../src/net/codec/frame.ts';
 import { TIMERS } from '../../../src/raft/limits.ts';
+import { decodeText } from '../../../src/requests/reply-format.ts';
 import { temporaryDirectory } from '../../support/cluster.ts';
 import { tagOf } from '../../support/partial.ts';
 import { ENVELOPE, TestPeer } from '../test-peer.ts';

@@ -1,8 +1,8 @@
 /** Sessions expire while a process's first write is in flight (rule X4). The test plays the leader. */
 import { expect, test, vi } from 'vitest';
-import { decodeText } from '../../../src/cluster/app/client.ts';
 import { Attempt } from '../../../src/commands/executor.ts';
 import { native } from '../../../src/native/addon.ts';
+import { decodeText } from '../../../src/requests/reply-format.ts';
 import { decodeBatch, encodeBatch, encodeControl, encodePayload } from '../../support/payloads.ts';
 import { TestPeer, timeAt } from '../test-peer.ts';
 

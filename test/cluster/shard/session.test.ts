@@ -1,9 +1,9 @@
 /** The sending side of a session. The test controls when requests can be sent, and their outcomes. */
 import { describe, expect, it } from 'vitest';
-import { decodeText } from '../../../src/cluster/app/client.ts';
 import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
 import { CallerId } from '../../../src/cluster/protocol.ts';
 import { Field } from '../../../src/raft/native-log.ts';
+import { decodeText } from '../../../src/requests/reply-format.ts';
 import { decodeBatch, encodeOutcome, encodeTime } from '../../support/payloads.ts';
 import { TestPeer, TIMEOUT_MS, timeAt } from '../test-peer.ts';
 

@@ -1,7 +1,6 @@
 /** How a worker starts its shards, batches their frames, and refuses malformed frames. */
 
 import { describe, expect, test, vi } from 'vitest';
-import { decodeText } from '../../../src/cluster/app/client.ts';
 import { type Clock, processClock } from '../../../src/cluster/clock.ts';
 import { decodeOutcomes, encodePiece } from '../../../src/cluster/partial/worker/non-host-frames.ts';
 import type { ShardDriver } from '../../../src/cluster/shard/shard-driver.ts';
@@ -9,6 +8,7 @@ import { encodeFrame, FrameKind, frameHeaderBytes } from '../../../src/net/codec
 import { InvariantError } from '../../../src/raft/invariant.ts';
 import { TIMERS } from '../../../src/raft/limits.ts';
 import type { Entry } from '../../../src/raft/types.ts';
+import { decodeText } from '../../../src/requests/reply-format.ts';
 import { encodeFullMessage, type FullMessage } from '../../support/log-messages.ts';
 import {
   encodeBatch,

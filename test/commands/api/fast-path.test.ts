@@ -12,7 +12,7 @@ const REQUESTS = 10_000;
 const GENERAL = [
   ...['call', 'transaction', 'callEncoded', 'transactionEncoded', 'addWaiter', 'panic', 'release'],
   ...['runPipeline', 'encodePipeline', 'recordPipeline', 'expectedBytes', 'observeForScript', 'checkLoaded'],
-  ...['measureReads', 'asksForLease', 'announceWrites', 'findsNothing'],
+  ...['measurePipeline', 'findIntents', 'asksForLease', 'announceWrites', 'findsNothing'],
 ];
 
 type Argument = string | number | Buffer;

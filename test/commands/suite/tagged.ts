@@ -3,8 +3,8 @@
  * command. So this executor puts a hash tag in front of each key, and removes it from the replies.
  */
 import { HoldfastError } from 'holdfast';
-import { valueRunner } from '../../../dist/commands/blocking/blocked-clients.js';
 import type { Executor, Request } from '../../../dist/commands/executor.js';
+import { valueRunner } from '../../../dist/commands/executor.js';
 import { type Argument, native, type ReplyValue } from '../../../dist/native/addon.js';
 
 const bytesOf = (argument: Argument): Buffer =>

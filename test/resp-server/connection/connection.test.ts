@@ -31,7 +31,7 @@ function setUp(...replies: readonly Dispatched[]) {
     inputStarted() {},
     leave() {},
     waits: new Waits(),
-    stall: new StallWatch({}),
+    stall: new StallWatch({ timeoutMs: undefined }),
   };
   const events = { onInput() {}, onOutput() {}, checkInput() {}, checkPush() {}, onClosed() {} };
   const connection = new Connection(socket, dispatcher as unknown as Dispatcher, events);

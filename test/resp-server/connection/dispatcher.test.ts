@@ -2,9 +2,6 @@
 
 import { describe, expect, test } from 'vitest';
 import { HoldfastError } from '../../../src/base/errors.ts';
-import { BlockedClients } from '../../../src/commands/blocking/blocked-clients.ts';
-import type { EncodedExecutor, ReadStrategy, Request } from '../../../src/commands/executor.ts';
-import { type Encoded, native } from '../../../src/native/addon.ts';
 import { failure, thrownBy } from '../../../src/resp/codec/encode.ts';
 import { decodeReply } from '../../../src/resp/codec/reply.ts';
 import { Client, type StoreServices } from '../../../src/resp-server/client.ts';
@@ -16,44 +13,16 @@ import { FULL_COPIES } from '../../../src/resp-server/endpoint/full-copies.ts';
 import { ReplicaOfSettings } from '../../../src/resp-server/replicaof-settings.ts';
 import { SharedCounters } from '../../../src/resp-server/shared/shared-counters.ts';
 import { Users } from '../../../src/resp-server/users/users.ts';
+import { HeldLog } from '../../requests/held-log.ts';
 import { ERROR_CODES } from '../../support/error-codes.ts';
 
-/** Records requests with their strategies, and replies when the test requests it. */
-class HeldExecutor implements EncodedExecutor {
-  readonly started: string[] = [];
-  readonly blockedClients = new BlockedClients();
-  readonly handle = native.attach([native.keyspaceCreate()], 'plain', false);
-  readonly #waiting: ((reply: Encoded) => void)[] = [];
-  /** Whether reads are answered at once. */
-  leased = false;
-
-  execute({ argv, command }: Request, _: 2 | 3, way: ReadStrategy): Encoded | Promise<Encoded> {
-    return this.#start(argv.join(' '), command.write, way);
-  }
-
-  transaction(requests: readonly Request[], _: 2 | 3, way: ReadStrategy): Encoded | Promise<Encoded> {
-    const writes = requests.some(({ command }) => command.write);
-    return this.#start(`transaction of ${requests.length}`, writes, way);
-  }
-
-  #start(what: string, writes: boolean, way: ReadStrategy): Encoded | Promise<Encoded> {
-    this.started.push(`${what}: ${writes ? 'write' : way}`);
-    if (this.leased && !writes && way === 'quickest') return '+at once\r\n';
-    return new Promise((resolve) => this.#waiting.push(resolve));
-  }
-
-  /** Completes all pending requests in order. */
-  async answer(): Promise<void> {
-    for (const resolve of this.#waiting.splice(0)) resolve('+later\r\n');
-    await new Promise(setImmediate);
-  }
-}
+const NIL = '$-1\r\n';
 
 function connection() {
-  const executor = new HeldExecutor();
+  const log = new HeldLog();
   const client = new Client(1, '', '', 0);
   const around = {
-    executor,
+    requestPath: log.path,
     nowMs: () => 0,
     status: () => Promise.reject(new HoldfastError('CLOSED', 'the store is closed')),
     store: {} as StoreServices,
@@ -68,69 +37,63 @@ function connection() {
     port: 0,
     startedAtMs: 0,
   };
-  const dispatcher = new Dispatcher(executor, client, { ...around, clientLimits: new ClientLimits(around) });
+  const dispatcher = new Dispatcher(log.path, client, { ...around, clientLimits: new ClientLimits(around) });
   const ask = (line: string): Dispatched =>
     dispatcher.dispatch(line.split(' ').map((argument) => Buffer.from(argument)));
-  return { executor, client, dispatcher, ask };
+  return { log, client, dispatcher, ask };
 }
 
 describe('requests take effect in their order', () => {
   test('writes run together, and later reads of the same turn go through the log', async () => {
-    const { executor, ask } = connection();
-    executor.leased = true;
-    expect(ask('GET k')).toBe('+at once\r\n');
+    const { log, ask } = connection();
+    log.isLeased = true;
+    expect(ask('GET k')).toBe(NIL);
     for (const line of ['SET k v', 'GET k', 'INCR n', 'GET n']) expect(ask(line)).toBeInstanceOf(Promise);
-    expect(executor.started).toEqual([
-      'GET k: quickest',
-      'SET k v: write',
-      'GET k: log',
-      'INCR n: write',
-      'GET n: log',
-    ]);
-    await executor.answer();
-    expect(ask('GET n')).toBe('+at once\r\n');
+    expect(log.started).toEqual(['SET k v', 'GET k', 'INCR n', 'GET n']);
+    await log.answer();
+    expect(ask('GET n')).toBe(NIL);
   });
 
   test('a read of all keys waits for writes', async () => {
-    const { executor, ask } = connection();
-    executor.leased = true;
+    const { log, ask } = connection();
+    log.isLeased = true;
     void ask('SET k v');
     expect(ask('DBSIZE')).toBeUndefined();
-    await executor.answer();
-    expect(ask('DBSIZE')).toBe('+at once\r\n');
+    await log.answer();
+    expect(ask('DBSIZE')).toBe(':0\r\n');
   });
 
   test('a write waits for reads that wait for a barrier', async () => {
-    const { executor, ask } = connection();
+    const { log, ask } = connection();
     expect(ask('GET k')).toBeInstanceOf(Promise);
     expect(ask('GET n')).toBeInstanceOf(Promise);
     expect(ask('SET k v')).toBeUndefined();
-    await executor.answer();
+    await log.answer();
     expect(ask('SET k v')).toBeInstanceOf(Promise);
-    expect(executor.started).toEqual(['GET k: quickest', 'GET n: barrier', 'SET k v: write']);
+    expect(log.started).toEqual(['barrier', 'barrier', 'SET k v']);
   });
 
   test('a transaction is a write if one of its commands is', async () => {
-    const { executor, ask } = connection();
+    const { log, ask } = connection();
     const reply = ask('GET k');
     for (const line of ['MULTI', 'GET k', 'SET k v']) expect(ask(line)).toMatch(/OK|QUEUED/);
     expect(ask('EXEC')).toBeUndefined();
-    await executor.answer();
-    expect(await reply).toBe('+later\r\n');
+    await log.answer();
+    expect(await reply).toBe(NIL);
     expect(ask('EXEC')).toBeInstanceOf(Promise);
     for (const line of ['MULTI', 'GET k']) void ask(line);
     expect(ask('EXEC')).toBeInstanceOf(Promise);
-    expect(executor.started.slice(1)).toEqual(['transaction of 2: write', 'transaction of 1: log']);
+    expect(log.started.slice(1)).toEqual(['GET k, SET k v', 'GET k']);
   });
 
   test('a subscriber that keeps sending leaves after one barrier', async () => {
-    const { executor, client, dispatcher } = connection();
+    const { log, client, dispatcher } = connection();
     Object.assign(client, { subscriptions: { inbox: { flush() {} } }, connection: { resume() {} } });
     const quit = [Buffer.from('QUIT')];
     expect(dispatcher.dispatch(quit)).toBeUndefined();
     client.lastCommandAtMs++;
     expect(dispatcher.dispatch(quit)).toBeUndefined();
-    await executor.answer();
+    await log.answer();
     expect(dispatcher.dispatch(quit)).toBe('+OK\r\n');
   });
 

@@ -5,8 +5,7 @@ import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { ReplicatedEncodedExecutor } from '../../../dist/cluster/app/executor.js';
-import type { Request } from '../../../dist/commands/executor.js';
+import { RequestPath } from '../../../dist/requests/path.js';
 import { type TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 import { connect, ending, lead, openPeers, portOf } from '../topology.ts';
 
@@ -48,29 +47,21 @@ test.each([
 function watchPendingShards(): { most: number } {
   const pending: (number | 'all')[] = [];
   const seen = { most: 0 };
-  const shardOf = (requests: Request[]) =>
-    requests[0]?.command.keys === 'all'
-      ? 'all'
-      : Number(requests.some(({ argv }) => String(argv).includes(TAGS[1])));
-  const { prototype } = ReplicatedEncodedExecutor;
-  for (const method of ['execute', 'transaction', 'batch', 'afterBarrier'] as const) {
-    const original = prototype[method];
-    Reflect.set(
-      prototype,
-      method,
-      function (this: unknown, first: number | Request | Request[], ...rest: unknown[]) {
-        const reply = Reflect.apply(original, this, [first, ...rest]);
-        const shard = typeof first === 'number' ? first : shardOf([first].flat());
-        pending.push(shard);
-        seen.most = Math.max(seen.most, new Set(pending).size);
-        const end = () => pending.splice(pending.indexOf(shard), 1);
-        if (reply instanceof Promise) return reply.finally(end);
-        end();
-        return reply;
-      },
-    );
-    onTestFinished(() => void Reflect.set(prototype, method, original));
-  }
+  const { run } = RequestPath.prototype;
+  const spy = vi.spyOn(RequestPath.prototype, 'run').mockImplementation(function (
+    this: RequestPath,
+    operation,
+    plan,
+  ) {
+    const reply = run.call(this, operation, plan);
+    pending.push(operation.route);
+    seen.most = Math.max(seen.most, new Set(pending).size);
+    const end = () => pending.splice(pending.indexOf(operation.route), 1);
+    if (reply instanceof Promise) return reply.finally(end);
+    end();
+    return reply;
+  });
+  onTestFinished(() => spy.mockRestore());
   return seen;
 }
 

@@ -2,8 +2,8 @@
 import type { Store } from 'holdfast';
 import { Cluster, type ClusterOptions, type Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { firstSlotOf } from '../../../dist/engine/router.js';
 import { native } from '../../../dist/native/addon.js';
+import { firstSlotOf } from '../../../dist/requests/route.js';
 import type { TestCluster } from '../../support/cluster.ts';
 import { PATIENT } from '../../support/discovery.ts';
 import { heldShards, openPartialMode, tagOf } from '../../support/partial.ts';

@@ -5,7 +5,7 @@ import { createRedis } from 'holdfast/ioredis';
 import { restoreRdb, saveRdb } from 'holdfast/rdb';
 import { Cluster, type ClusterOptions, Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { firstSlotOf, shardOfSlot } from '../../../dist/engine/router.js';
+import { firstSlotOf, shardOfSlot } from '../../../dist/requests/route.js';
 import { type TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 import { nodesOf, outputOf, PATIENT, shapeOf } from '../../support/discovery.ts';
 import { freePort } from '../../support/ports.ts';

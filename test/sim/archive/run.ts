@@ -1,8 +1,8 @@
 /** Runs sites with one archive through their disasters. At the end all of them are lost, and have to come back. */
 
-import { decodeText } from '../../../src/cluster/app/client.ts';
 import { compareEntryIds, newestEntryId } from '../../../src/cluster/archive/layout.ts';
 import type { Argument } from '../../../src/native/addon.ts';
+import { decodeText } from '../../../src/requests/reply-format.ts';
 import { check } from '../checkers/violation.ts';
 import type { Deployment } from '../lists/deployment.ts';
 import { Script } from '../lists/script.ts';

@@ -1,7 +1,8 @@
 /** Schedules with events (rule H9). The journals, outlets and subscribers are the native ones. */
-import { shardOfSlot } from '../../../src/engine/router.ts';
+
 import { native } from '../../../src/native/addon.ts';
 import type { LogIndex, MemberId } from '../../../src/raft/types.ts';
+import { shardOfSlot } from '../../../src/requests/route.ts';
 import type { Peer } from '../peer.ts';
 import type { World } from '../world.ts';
 import { MessageLog } from './deliveries.ts';

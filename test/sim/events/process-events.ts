@@ -1,8 +1,8 @@
 import { HoldfastError } from '../../../src/base/errors.ts';
-import { decodeText } from '../../../src/cluster/app/client.ts';
 import { FIRST_NEWS_MS } from '../../../src/cluster/partial/events/shard-events.ts';
 import { type NativeSubscriber, native, Topic } from '../../../src/native/addon.ts';
 import type { LogIndex } from '../../../src/raft/types.ts';
+import { decodeText } from '../../../src/requests/reply-format.ts';
 import { decodeReplies } from '../../../src/resp/codec/reply.ts';
 import { check } from '../checkers/violation.ts';
 import type { Peer } from '../peer.ts';

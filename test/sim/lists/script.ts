@@ -1,6 +1,7 @@
 /** The steps of rollouts and scenarios with a list of peers. */
-import { decodeText } from '../../../src/cluster/app/client.ts';
+
 import type { Message } from '../../../src/raft/types.ts';
+import { decodeText } from '../../../src/requests/reply-format.ts';
 import { checkConnectedMajority, checkStoringMajority } from '../checkers/stops.ts';
 import { check } from '../checkers/violation.ts';
 import type { Peer } from '../peer.ts';

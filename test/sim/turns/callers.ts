@@ -1,9 +1,11 @@
 /** The blocked clients of a simulated process. They run the production code, in virtual time. */
-import { decodeText } from '../../../src/cluster/app/client.ts';
-import { BlockedClients, valueRunner } from '../../../src/commands/blocking/blocked-clients.ts';
+
 import { requestOf } from '../../../src/commands/client-api.ts';
 import type { Request } from '../../../src/commands/executor.ts';
+import { valueRunner } from '../../../src/commands/executor.ts';
 import { type Argument, native, type ReplyValue } from '../../../src/native/addon.ts';
+import { BlockedClients } from '../../../src/requests/blocking/blocked-clients.ts';
+import { decodeText } from '../../../src/requests/reply-format.ts';
 import { VirtualWakeUps } from '../events/wake-ups.ts';
 import type { Process } from '../process.ts';
 

@@ -21,7 +21,10 @@ const NOT_SUPPORTED = /^((idmp|pids|iids)-\w+|nacked-count)$/;
 
 function spansSlots(request: readonly (string | Buffer)[]): boolean {
   try {
-    return !SPLIT.test(String(request[0])) && new Set(native.slotsOf(request) ?? [0, 1]).size > 1;
+    return (
+      !SPLIT.test(String(request[0])) &&
+      new Set(native.keysOf(request)?.map(native.slotOf) ?? [0, 1]).size > 1
+    );
   } catch {
     return true;
   }

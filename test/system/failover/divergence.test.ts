@@ -11,9 +11,9 @@ import {
   decodeDigestReport,
   encodeDigestReport,
 } from '../../../dist/cluster/comparison.js';
-import { shardOfSlot } from '../../../dist/engine/router.js';
 import { native } from '../../../dist/native/addon.js';
 import { loadFile } from '../../../dist/rdb/index.js';
+import { shardOfSlot } from '../../../dist/requests/route.js';
 import { TestCluster, temporaryDirectory } from '../../support/cluster.ts';
 import { IS_LONG, variants } from '../../support/effort.ts';
 

@@ -4,7 +4,7 @@
 //! waits. The reader thread sleeps on the locks, which are eventually fair (see [`crate::sync`]), so a stream of writes
 //! cannot starve it. Rule G10 orders the read with its caller's later calls. The reply returns through the mailbox.
 
-use super::generic::{all_keys, permits, shards_of};
+use super::generic::{all_keys, check_command, check_transaction, permits};
 use super::handle::{Call, Handle, add_function, keyspaces};
 use crate::binding::runtime::argument::{Requests, each_element, integer};
 use crate::binding::runtime::failure::{CLOSED, Failure, Outcome};
@@ -12,8 +12,8 @@ use crate::binding::runtime::guard::{Unwound, caught};
 use crate::binding::runtime::js;
 use crate::binding::state_machine::shard;
 use crate::clock::boottime_ns;
-use crate::command::route::{Route, execute_over, execute_transaction_over, route, route_transaction};
-use crate::command::{CommandResult, resolve, split_database, writes};
+use crate::command::route::{Route, execute_over, execute_transaction_over};
+use crate::command::{CommandResult, resolve, split_database};
 use crate::keyspace::registry::Registered;
 use crate::keyspace::{NO_MEMORY, NO_TOUCH};
 use crate::log::Replies;
@@ -123,11 +123,7 @@ fn defer_call(call: &Call<'_, 3>) -> Outcome {
     let (shards, args) = (call.handle.shards()?, request.all_args());
     let (_, argv) = split_database(&args);
     let spec = resolve(argv, LOCAL)?;
-    if spec.write {
-        call.handle.check_write()?;
-    }
-    let route = route(spec, argv, shards.len())?;
-    let used = shards_of(route, spec, argv, shards.len());
+    let (route, used) = check_command(call.handle, spec, argv)?;
     let keys = || spec.all_keys(argv).filter(|_| matches!(route, Route::One(_)));
     if permits(call.handle, &shards[used.clone()], keys)?.is_none() {
         return js::undefined(call.env);
@@ -145,10 +141,7 @@ fn defer_transaction(call: &Call<'_, 2>) -> Outcome {
     let owned = Requests::of_transaction(call.env, call.args[0])?;
     let (shards, args) = (call.handle.shards()?, owned.all_args());
     let requests = owned.split(&args);
-    if requests.iter().any(|argv| writes(argv, LOCAL)) {
-        call.handle.check_write()?;
-    }
-    let number = route_transaction(&requests, shards.len())?;
+    let (number, _) = check_transaction(call.handle, &requests)?;
     if permits(call.handle, &shards[number..=number], || all_keys(&requests))?.is_none() {
         return js::undefined(call.env);
     }

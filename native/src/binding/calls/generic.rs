@@ -8,7 +8,7 @@ use crate::binding::runtime::failure::{FAULTED, Failure, Outcome};
 use crate::binding::runtime::guard;
 use crate::binding::runtime::js::{self, check_system};
 use crate::command::route::{Route, execute_over, execute_transaction_over, route, route_transaction};
-use crate::command::{Args, KeyList, Spec, execute_resolved, resolve, split_database};
+use crate::command::{Args, KeyList, Spec, execute_resolved, resolve, split_database, writes};
 use crate::keyspace::registry::Registered;
 use crate::reply::Reply;
 use crate::version::LOCAL;
@@ -45,15 +45,32 @@ pub fn permits<'a, 's>(
     Ok(Some(permits))
 }
 
-/// Returns the numbers of the shards whose keys a request can read, out of `count`.
-pub fn shards_of(route: Route, spec: &Spec, argv: Args<'_>, count: usize) -> Range<usize> {
-    match route {
+/// Checks a command against the handle. Returns its route, and the numbers of the shards whose keys it can read.
+#[inline]
+pub fn check_command(handle: &Handle, spec: &Spec, argv: Args<'_>) -> Result<(Route, Range<usize>), Failure> {
+    handle.key_filter.check_request(spec, argv)?;
+    if spec.write {
+        handle.check_write()?;
+    }
+    let count = handle.shards()?.len();
+    let route = route(spec, argv, count)?;
+    let used = match route {
         Route::One(shard) => shard..shard + 1,
         // A script without declared keys runs on shard 0, and can read the keys of that shard.
         Route::Any if spec.all_keys(argv).is_none() => 0..1,
         Route::Any => 0..0,
         Route::Every => 0..count,
+    };
+    Ok((route, used))
+}
+
+/// Checks a transaction against the handle. Returns its shard, and whether it writes.
+pub fn check_transaction(handle: &Handle, requests: &[Args<'_>]) -> Result<(usize, bool), Failure> {
+    let has_writes = requests.iter().any(|argv| writes(argv, LOCAL));
+    if has_writes {
+        handle.check_write()?;
     }
+    Ok((route_transaction(requests, handle.shards()?.len())?, has_writes))
 }
 
 /// Runs a command; see [`Requests::read_arguments`]. Returns `None` if the handle must not read now.
@@ -67,13 +84,9 @@ pub fn reply_of(env: napi_env, handle: &Handle, arguments: &[napi_value]) -> Res
 fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure> {
     let (database, argv) = split_database(request);
     let spec = resolve(argv, LOCAL)?;
-    handle.key_filter.check_request(spec, argv)?;
-    if spec.write {
-        handle.check_write()?;
-    }
+    let (route, used) = check_command(handle, spec, argv)?;
     let shards = handle.shards()?;
-    let route = route(spec, argv, shards.len())?;
-    let used = &shards[shards_of(route, spec, argv, shards.len())];
+    let used = &shards[used];
     partial::confirmed_read(used, || {
         let keys = || spec.all_keys(argv).filter(|_| matches!(route, Route::One(_)));
         let Some(permits) = permits(handle, used, keys)? else {
@@ -100,15 +113,8 @@ pub fn transaction_reply_of(
     let requests = Requests::of_transaction(env, requests_value)?;
     let argv = requests.all_args();
     let requests: Vec<Args<'_>> = requests.split(&argv);
-    let mut specs = requests
-        .iter()
-        .filter_map(|argv| resolve(split_database(argv).1, LOCAL).ok());
-    let writes = specs.any(|spec| spec.write);
-    if writes {
-        handle.check_write()?;
-    }
+    let (shard, writes) = check_transaction(handle, &requests)?;
     let shards = handle.shards()?;
-    let shard = route_transaction(&requests, shards.len())?;
     partial::confirmed_read(&shards[shard..=shard], || {
         let Some(permits) = permits(handle, &shards[shard..=shard], || all_keys(&requests))? else {
             return Ok(None);

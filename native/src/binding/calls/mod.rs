@@ -9,4 +9,5 @@ pub(super) mod handle;
 pub(super) mod partial;
 pub(super) mod pipeline;
 pub(super) mod resp_reply;
+pub(super) mod routing;
 pub(super) mod tickets;

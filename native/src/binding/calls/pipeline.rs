@@ -1,12 +1,12 @@
 //! Pipelines: consecutive requests of a Redis client, handled in a single call.
 //!
-//! A pipeline ends before the first request that is incomplete, invalid or not allowed. TypeScript handles
-//! that request, so all errors of the protocol come from one parser.
+//! A pipeline ends before the first request that is incomplete, invalid or not allowed. The dispatcher takes that
+//! request, and replies with its error if it has one.
 
 use crate::binding::calls::deferred;
 use crate::binding::calls::handle::{Call, Handle, Mode, add_function};
 use crate::binding::calls::resp_reply::{bytes, protocol_of};
-use crate::binding::runtime::argument::{Accept, Requests, append, each_element, number};
+use crate::binding::runtime::argument::{Accept, Requests, append, each_element, flag, number};
 use crate::binding::runtime::failure::{Failure, Outcome};
 use crate::binding::runtime::guard::{Unwound, caught};
 use crate::binding::runtime::js::{self, check_system};
@@ -55,8 +55,8 @@ const END: usize = 5;
 const COUNT: usize = 6;
 const LAST_ROW: usize = 7;
 const SHARD: usize = 8;
-/// For each row of the command table, whether it is allowed.
-const ALLOWED: usize = 9;
+const WRITES: usize = 9;
+const STATE_LENGTH: usize = 10;
 
 /// The addresses of the commands, ascending, with their rows in the table.
 static ROWS: LazyLock<Vec<(usize, usize)>> = LazyLock::new(|| {
@@ -93,8 +93,14 @@ struct Request<'a> {
     bytes: &'a [u8],
     argv: Argv<'a>,
     spec: &'static Spec,
-    row: usize,
     shard: usize,
+}
+
+/// Whether a command needs no dispatcher. That counts subcommands, refuses internal commands, lets clients block, and
+/// sends the source of `EVAL` to all shards.
+fn is_plain(spec: &Spec) -> bool {
+    let is_special = matches!(spec.name, "eval" | "eval_ro") || spec.name.starts_with("holdfast.");
+    !is_special && spec.subcommands.is_empty() && !spec.has(Flag::Blocking)
 }
 
 impl Request<'_> {
@@ -136,8 +142,7 @@ impl<'a> Reader<'a> {
                 elements::<Cell<i32>>(call.env, call.args[1], TypedarrayType::int32_array)?,
             )
         };
-        if state.len() != ALLOWED + ROWS.len() || !(0..i32::from(DATABASES)).contains(&state[DATABASE].get())
-        {
+        if state.len() != STATE_LENGTH || !(0..i32::from(DATABASES)).contains(&state[DATABASE].get()) {
             return Err(Failure::Range("the state of the pipeline is invalid".into()));
         }
         let rest = input.get(state[START].get() as usize..).unwrap_or_default();
@@ -161,16 +166,14 @@ impl<'a> Reader<'a> {
             return None;
         };
         let spec = resolve(&argv, LOCAL).ok()?;
-        let (_, row) = ROWS[ROWS.binary_search_by_key(&address_of(spec), |row| row.0).ok()?];
         let Route::One(shard) = route(spec, &argv, self.shards).ok()? else {
             return None;
         };
-        let is_allowed = self.state[ALLOWED + row].get() != 0 && self.count() < REQUESTS_MAX;
+        let is_allowed = is_plain(spec) && self.count() < REQUESTS_MAX;
         is_allowed.then(|| Request {
             bytes: &self.rest[..length],
             argv,
             spec,
-            row,
             shard,
         })
     }
@@ -190,7 +193,8 @@ impl<'a> Reader<'a> {
         self.rest = &self.rest[request.bytes.len()..];
         self.state[END].update(|end| end + request.bytes.len() as i32);
         self.state[COUNT].update(|count| count + 1);
-        self.state[LAST_ROW].set(request.row as i32);
+        let row = ROWS.binary_search_by_key(&address_of(request.spec), |row| row.0);
+        self.state[LAST_ROW].set(row.map_or(0, |at| ROWS[at].1 as i32));
         self.state[SHARD].set(request.shard as i32);
     }
 }
@@ -300,7 +304,7 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
     bytes(call.env, &out)
 }
 
-/// Defers the reads that [`measure_reads`] has found. The reply is one string that contains all their replies.
+/// Defers the reads that [`measure_pipeline`] has found. The reply is one string that contains all their replies.
 pub fn defer_pipeline(call: &Call<'_, 4>) -> Outcome {
     let mut reader = Reader::new(call)?;
     let (database, protocol) = (reader.database, protocol_of(reader.state[PROTOCOL].get().into())?);
@@ -397,41 +401,59 @@ fn observe_for_script(call: &Call<'_, 1>) -> Outcome {
     }
 }
 
-/// Encodes requests with keys for the log of one shard, each after its length. The third argument is the number
-/// of the client's requests that a read may follow into the log. If it is 0, the pipeline must begin with a write.
-fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
-    let mut reader = Reader::new(call)?;
-    let follows_write = number(call.env, call.args[2], "pending")? > 0.0;
+/// Finds the requests with keys of one shard at the start of the input, without running them. They can share a log
+/// entry, or a read barrier if none writes. The third argument excludes reads.
+fn measure_pipeline(call: &Call<'_, 3>) -> Outcome {
+    let (mut reader, shards) = (Reader::new(call)?, call.handle.shards()?);
+    let takes_reads = !flag(call.env, call.args[2], "takesOnlyWrites")?;
+    let mut writes = false;
+    while let Some(request) = reader.peek() {
+        let (spec, shard) = (request.spec, &shards[request.shard]);
+        let shares_shard = reader.count() == 0 || request.shard as i32 == reader.state[SHARD].get();
+        if !shares_shard || !(spec.write || takes_reads) || matches!(spec.keys, Keys::None) {
+            break;
+        }
+        // These requests will run even if the client reads no replies, so their replies must be small.
+        if value_bytes(shard, reader.database, spec, &request.argv) > VALUE_BYTES_MAX {
+            break;
+        }
+        let is_refused = spec.locks == Locks::OnDemand && check_script(&shards, spec).is_err();
+        if is_refused || reader.may_serve_client(&request, shard) {
+            break;
+        }
+        writes |= spec.write;
+        reader.consume(&request);
+    }
+    reader.state[WRITES].set(writes.into());
+    js::undefined(call.env)
+}
+
+/// Makes the next read barrier wait for the intents on the keys of the measured reads (rule F12).
+fn find_intents(call: &Call<'_, 2>) -> Outcome {
+    let (mut reader, shards) = (Reader::new(call)?, call.handle.shards()?);
+    while let Some(request) = reader.peek() {
+        request.finds_intent(&shards[request.shard]);
+        reader.consume(&request);
+    }
+    js::undefined(call.env)
+}
+
+/// Encodes the measured requests for the log, each after its length.
+fn encode_pipeline(call: &Call<'_, 2>) -> Outcome {
+    let (mut reader, shards) = (Reader::new(call)?, call.handle.shards()?);
     let mut out = Vec::with_capacity(OUTPUT_BYTES);
     let mut digits = NumBuffer::new();
     let database = reader.database.format_into(&mut digits).as_bytes();
     while out.len() < ENCODED_BYTES_MAX
         && let Some(request) = reader.peek()
     {
-        let fits = match reader.count() {
-            0 => follows_write || request.spec.write,
-            _ => request.shard as i32 == reader.state[SHARD].get(),
-        };
-        let shard = &call.handle.shards()?[request.shard];
-        let is_large = value_bytes(shard, reader.database, request.spec, &request.argv) > VALUE_BYTES_MAX;
-        if !fits || is_large || matches!(request.spec.keys, Keys::None) {
-            break;
-        }
-        if reader.may_serve_client(&request, shard) {
-            break;
-        }
-        if request.spec.locks == Locks::OnDemand
-            && check_script(&call.handle.shards()?, request.spec).is_err()
-        {
-            break;
-        }
         reader.consume(&request);
         out.extend(0u32.to_le_bytes());
         let start = out.len();
         let observed = match request.spec.locks == Locks::OnDemand && request.spec.write {
             true => observe(
-                &shard.keyspace,
-                &call.handle.shards()?[0].keyspace,
+                &shards[request.shard].keyspace,
+                &shards[0].keyspace,
                 reader.database,
                 &request.argv,
             ),
@@ -462,30 +484,6 @@ fn asks_for_lease(call: &Call<'_, 0>) -> Outcome {
         // Unlike `all`, this asks in every shard.
         .reduce(|all, is_leased| all && is_leased);
     js::boolean(call.env, all_leased == Some(true))
-}
-
-/// Finds the reads of one shard at the start of the input, without running them. They can share a read barrier.
-fn measure_reads(call: &Call<'_, 2>) -> Outcome {
-    let mut reader = Reader::new(call)?;
-    while let Some(request) = reader.peek() {
-        let fits = match reader.count() {
-            0 => !request.is_for_connection(),
-            _ => request.shard as i32 == reader.state[SHARD].get(),
-        };
-        let shard = &call.handle.shards()?[request.shard];
-        // These reads will run even if the client reads no replies, so their replies must be small.
-        let is_large = || value_bytes(shard, reader.database, request.spec, &request.argv) > VALUE_BYTES_MAX;
-        if request.spec.write || !fits {
-            break;
-        }
-        // Only the first read has asked for a permit, but the barrier should wait for the intents of all.
-        request.finds_intent(shard);
-        if is_large() {
-            break;
-        }
-        reader.consume(&request);
-    }
-    js::undefined(call.env)
 }
 
 /// Stores the intents of the writes that wait in a connection (rule F12), and returns whether there were any. The arguments
@@ -552,7 +550,8 @@ pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result
     add_function(env, object, c"runPipeline", run_pipeline, handle)?;
     add_function(env, object, c"asksForLease", asks_for_lease, handle)?;
     add_function(env, object, c"announceWrites", announce_writes, handle)?;
-    add_function(env, object, c"measureReads", measure_reads, handle)?;
+    add_function(env, object, c"measurePipeline", measure_pipeline, handle)?;
+    add_function(env, object, c"findIntents", find_intents, handle)?;
     add_function(env, object, c"encodePipeline", encode_pipeline, handle)?;
     add_function(env, object, c"recordPipeline", record_pipeline, handle)
 }

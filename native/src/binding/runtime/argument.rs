@@ -352,6 +352,27 @@ impl Requests {
         Ok(())
     }
 
+    /// Like [`Requests::read`] for the only request. `wanted` maps the first argument to the number of those to read. The
+    /// others are left empty.
+    pub fn read_start(
+        &mut self,
+        env: napi_env,
+        args: napi_value,
+        wanted: fn(&[u8]) -> usize,
+    ) -> Result<(), Failure> {
+        let mut count = 1;
+        each_element(env, args, "argv", |arg| {
+            match self.ends.len() < count {
+                true => self.push(env, arg)?,
+                false => self.end_argument(),
+            }
+            if self.ends.len() == 1 {
+                count = wanted(&self.bytes);
+            }
+            Ok(())
+        })
+    }
+
     /// Reads a request from the arguments of a call. These are its arguments, or a single array of them.
     pub fn read_arguments(&mut self, env: napi_env, arguments: &[napi_value]) -> Result<(), Failure> {
         if let [only] = *arguments {
@@ -371,9 +392,14 @@ impl Requests {
 
     fn push(&mut self, env: napi_env, arg: napi_value) -> Result<(), Failure> {
         append(env, arg, &mut self.bytes, Accept::Any, "each argument")?;
+        self.end_argument();
+        Ok(())
+    }
+
+    #[inline]
+    fn end_argument(&mut self) {
         heap::reserve(&mut self.ends, 1);
         self.ends.push(self.bytes.len());
-        Ok(())
     }
 
     /// The arguments of all requests.

@@ -9,9 +9,10 @@
 import { HoldfastError } from '../../../base/errors.ts';
 import { addressedArgv, type Request } from '../../../commands/executor.ts';
 import { native } from '../../../native/addon.ts';
+import type { Decode } from '../../../requests/logs.ts';
 import * as encode from '../../../resp/codec/encode.ts';
 import { decodeReply, splitArray } from '../../../resp/codec/reply.ts';
-import type { Decode, ShardClient } from '../../app/client.ts';
+import type { ShardClient } from '../../app/client.ts';
 import { processClock } from '../../clock.ts';
 
 /** The read clients of the shards that a request covers, in shard order. */

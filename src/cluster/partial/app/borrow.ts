@@ -5,12 +5,12 @@ import { HoldfastError } from '../../../base/errors.ts';
 import { sleep } from '../../../base/timers.ts';
 import { untilAborted } from '../../../base/wait.ts';
 import { TRANSFERS_PER_MOVE_MAX } from '../../../engine/partial/move-watch.ts';
-import type { ShardId } from '../../../engine/router.ts';
 import type { SaveFormat } from '../../../rdb/partial-files.ts';
 import type { Watched } from '../../../rdb/watched.ts';
-import { decodeText } from '../../app/client.ts';
+import { decodeText } from '../../../requests/reply-format.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import type { Peer } from '../../app/peer.ts';
-import { partialModeClientOf } from './read-path.ts';
+import { partialModeClientOf } from './forwarding.ts';
 import { saveShards } from './save-shards.ts';
 
 const ASK_EVERY_MS = 50;

@@ -2,8 +2,7 @@
 
 import { isBug } from '../../../base/bugs.ts';
 import type { LocalData } from '../../../engine/engine.ts';
-import { shardOfSlot } from '../../../engine/router.ts';
-import type { ReadPath } from '../../app/executor.ts';
+import { shardOfSlot } from '../../../requests/route.ts';
 import { Opening } from '../../app/opening.ts';
 import type { Peer } from '../../app/peer.ts';
 import { PeerEngine } from '../../app/peer-engine.ts';
@@ -11,9 +10,9 @@ import { type Clock, repeat } from '../../clock.ts';
 import { failureOf } from '../../failure.ts';
 import type { WorkerEvent } from '../../protocol.ts';
 import { Borrower } from './borrow.ts';
+import { PartialModeClient } from './forwarding.ts';
 import { LeaderPages, PartialModeReader } from './leader-pages.ts';
 import { PartialModeSaves } from './partial-saves.ts';
-import { LEADER_READS, leaderReadsOf } from './read-path.ts';
 import { ShardQuorumWatch } from './shard-quorum-watch.ts';
 
 /** How often `open()` refreshes the list of shards it is waiting for. */
@@ -27,12 +26,12 @@ export class PartialModeEngine extends PeerEngine {
     return new PartialModeSaves(data, new Borrower(this.peer));
   }
 
-  protected override get readPath(): ReadPath {
-    return LEADER_READS;
+  protected override get Client(): typeof PartialModeClient {
+    return PartialModeClient;
   }
 
   protected override get servedShards(): number[] {
-    const { lacks } = leaderReadsOf(this.peer.link.mailbox.clients);
+    const { lacks } = PartialModeClient.forwardingOf(this.peer.link.mailbox.clients);
     return super.servedShards.filter((shard) => !lacks(shard));
   }
 
@@ -59,7 +58,7 @@ export class PartialModeEngine extends PeerEngine {
 
   protected override localData(): LocalData {
     const data = super.localData();
-    const { requestBytes } = leaderReadsOf(this.peer.link.mailbox.clients);
+    const { requestBytes } = PartialModeClient.forwardingOf(this.peer.link.mailbox.clients);
     return {
       ...data,
       changesReader: () => new PartialModeReader(data.keyspaces, new LeaderPages(requestBytes)),

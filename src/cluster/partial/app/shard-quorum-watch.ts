@@ -1,5 +1,5 @@
-import type { ShardId } from '../../../engine/router.ts';
 import type { Timers } from '../../../raft/types.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import { QuorumWatch } from '../../app/quorum-watch.ts';
 import type { Clock } from '../../clock.ts';
 

@@ -9,9 +9,9 @@
  */
 
 import { protocolError } from '../../../base/errors.ts';
-import type { ShardId } from '../../../engine/router.ts';
 import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.ts';
 import type { MemberId } from '../../../raft/types.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import type { Network } from '../../transport.ts';
 
 const HEADER_BYTES = 8;

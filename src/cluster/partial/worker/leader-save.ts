@@ -1,13 +1,13 @@
 import { logBug } from '../../../base/bugs.ts';
 import { HoldfastError, toHoldfastError } from '../../../base/errors.ts';
 import { deferred } from '../../../base/wait.ts';
-import type { ShardId } from '../../../engine/router.ts';
 import { checkCopyIsComplete } from '../../../engine/upstream-status.ts';
 import { type NativeRdbSnapshot, native } from '../../../native/addon.ts';
 import { inspect } from '../../../native/inspection.ts';
 import type { Milliseconds, ReadState, Term } from '../../../raft/types.ts';
 import type { SaveFormat } from '../../../rdb/partial-files.ts';
 import { takeSnapshot, writeSnapshot } from '../../../rdb/save.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import type { Clock } from '../../clock.ts';
 import type { ShardDriver } from '../../shard/shard-driver.ts';
 import type { StateMachine } from '../../shard/state-machine.ts';

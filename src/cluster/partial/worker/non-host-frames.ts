@@ -9,8 +9,8 @@
 import { rethrowBug } from '../../../base/bugs.ts';
 import { protocolError } from '../../../base/errors.ts';
 import { ByteReader, viewOf } from '../../../disk/byte-cursor.ts';
-import type { ShardId } from '../../../engine/router.ts';
 import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import {
   decodeOutcome,
   LENGTH_BYTES,

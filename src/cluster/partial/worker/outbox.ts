@@ -1,5 +1,5 @@
-import type { ShardId } from '../../../engine/router.ts';
 import type { MemberId } from '../../../raft/types.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import type { Network } from '../../transport.ts';
 import { encodePiece, type SentOutcomes } from './non-host-frames.ts';
 

@@ -1,5 +1,5 @@
-import type { ShardId } from '../../../engine/router.ts';
 import type { Milliseconds } from '../../../raft/types.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import type { Clock } from '../../clock.ts';
 import type { PostFromShard } from '../../protocol.ts';
 import { Inquiries } from './inquiries.ts';

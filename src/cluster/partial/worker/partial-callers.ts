@@ -2,7 +2,7 @@
  * Multiplexes the forwarded reads of several threads to a shard's leader (rule H2). Each calling thread numbers its own
  * reads, while the worker numbers all reads in one sequence. This class translates between the two request ids.
  */
-import type { ShardId } from '../../../engine/router.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import { type Caller, Callers } from '../../callers.ts';
 import type { Abandoned, FromWorker, ToShard } from '../../protocol.ts';
 import { decodeOutcomes } from './non-host-frames.ts';

@@ -1,10 +1,10 @@
 /** Reports between processes, and the membership requests that rely on them, when each shard has its own voters. */
 
 import type { MemberReply, MemberRequest } from '../../../engine/member-requests.ts';
-import type { ShardId } from '../../../engine/router.ts';
 import { type Configuration, membersOfRow, rowOf, votersOf } from '../../../raft/configuration.ts';
 import { generationOf } from '../../../raft/partial/generation.ts';
 import type { MemberId } from '../../../raft/types.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import { waiting } from '../../members/member-changes.ts';
 import type { ShardReport } from '../../protocol.ts';
 import { MemberService } from '../../reports/member-service.ts';

@@ -1,4 +1,3 @@
-import { shardOfSlot } from '../../../engine/router.ts';
 import { native } from '../../../native/addon.ts';
 import { FrameKind } from '../../../net/codec/frame.ts';
 import type { WorkerSettings } from '../../../options/open.ts';
@@ -13,6 +12,7 @@ import { generationOf } from '../../../raft/partial/generation.ts';
 import { hostingOf } from '../../../raft/partial/partial-hosting.ts';
 import { type Electorate, hasQuorum } from '../../../raft/quorum.ts';
 import type { Heartbeat, LogIndex, MemberId, Milliseconds, ReadState, Term } from '../../../raft/types.ts';
+import { shardOfSlot } from '../../../requests/route.ts';
 import type { SessionId } from '../../entry-payload.ts';
 import type { LeaderReports } from '../../leader-reports.ts';
 import type { Copying } from '../../partial-protocol.ts';

@@ -7,11 +7,11 @@
 
 import { protocolError } from '../../../base/errors.ts';
 import type { ByteReader } from '../../../disk/byte-cursor.ts';
-import type { ShardId } from '../../../engine/router.ts';
 import { beginFrame, endFrame, FrameKind } from '../../../net/codec/frame.ts';
 import type { Raft } from '../../../raft/raft.ts';
 import type { Milliseconds } from '../../../raft/types.ts';
 import type { SaveFormat } from '../../../rdb/partial-files.ts';
+import type { ShardId } from '../../../requests/route.ts';
 import { decoded } from './non-host-frames.ts';
 
 const REQUEST_BYTES = 19;

@@ -5,7 +5,7 @@ import { open } from 'holdfast';
 import { restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { HoldfastError } from '../../../../dist/base/errors.js';
-import { afterAllShards } from '../../../../dist/cluster/app/executor.js';
+import { afterAllShards } from '../../../../dist/requests/all-shards.js';
 import { repliesOf } from '../../../resp-server/raw-client.ts';
 import { TestCluster } from '../../../support/cluster.ts';
 import { redisVersion, startRedis } from '../../../support/redis.ts';

@@ -7,7 +7,6 @@ import { continuedBootstrap } from '../../../../dist/cluster/partial/bootstrap.j
 import { processesFolder } from '../../../../dist/cluster/sharing/presence.js';
 import { peersDigestOf } from '../../../../dist/cluster/worker/run.js';
 import { lostDirectory } from '../../../../dist/disk/lost-files.js';
-import { shardOfSlot } from '../../../../dist/engine/router.js';
 import { Topic } from '../../../../dist/native/addon.js';
 import { type Frame, FrameDecoder, FrameKind } from '../../../../dist/net/codec/frame.js';
 import { Handshake } from '../../../../dist/net/handshake.js';
@@ -16,6 +15,7 @@ import { PSK_CIPHER } from '../../../../dist/net/tls.js';
 import { checkOpenOptions } from '../../../../dist/options/open.js';
 import { OPTIONS } from '../../../../dist/options/table.js';
 import { memberIdOf } from '../../../../dist/raft/configuration.js';
+import { shardOfSlot } from '../../../../dist/requests/route.js';
 import { failure } from '../../../../dist/resp/codec/encode.js';
 import * as goodbye from '../../../../dist/resp/codec/goodbye.js';
 import { helloOf } from '../../../net/hello.ts';

@@ -1,8 +1,9 @@
 /** Finds the writes that can add elements for blocked clients. */
+
+import type { Request } from '../../commands/executor.ts';
+import { runsScript, withoutCaller } from '../../commands/script-caller.ts';
 import type { Argument, AttemptReason } from '../../native/addon.ts';
 import type { PushFact } from '../../native/addon-commands.ts';
-import type { Request } from '../executor.ts';
-import { runsScript, withoutCaller } from '../script-caller.ts';
 
 /** The elements that a write can add to an empty list or sorted set. */
 export interface Push {

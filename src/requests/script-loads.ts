@@ -4,16 +4,16 @@
  */
 
 import { createHash } from 'node:crypto';
-import { logBug } from '../../base/bugs.ts';
-import type { Request } from '../../commands/executor.ts';
-import { runsScript, withoutCaller } from '../../commands/script-caller.ts';
-import type { Route } from '../../engine/router.ts';
-import type { ShardClient } from './client.ts';
+import { logBug } from '../base/bugs.ts';
+import type { Request } from '../commands/executor.ts';
+import { runsScript, withoutCaller } from '../commands/script-caller.ts';
+import type { ShardLog } from './logs.ts';
+import type { Route } from './route.ts';
 
 const REMEMBERED_MAX = 10_000;
 
 /** The SHA-1 digests of the scripts already sent to each shard, and whether each load was patient. */
-const sentTo = new WeakMap<ShardClient, Set<string>>();
+const sentTo = new WeakMap<ShardLog, Set<string>>();
 
 /**
  * Caches each new script in `requests` on the other shards. `SCRIPT LOAD` would give these scripts the priority of
@@ -21,7 +21,7 @@ const sentTo = new WeakMap<ShardClient, Set<string>>();
  * follows the load in its shard's log.
  */
 export function loadOnOtherShards(
-  clients: readonly ShardClient[],
+  clients: readonly ShardLog[],
   requests: readonly Request[],
   route: Route,
   isPatient: boolean,

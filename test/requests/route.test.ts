@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { shardOfSlot } from '../../src/engine/router.ts';
+import { shardOfSlot } from '../../src/requests/route.ts';
 
 describe('slots', () => {
   it('are split across shards in contiguous ranges of nearly equal size', () => {

@@ -1,7 +1,7 @@
 /** Retries the reads of one patient connection during an outage (rule X8). Its writes wait in the session instead. */
 
-import { codeOf } from '../../base/kinds.ts';
-import type { Attempt } from '../../commands/executor.ts';
+import { codeOf } from '../base/kinds.ts';
+import type { Attempt } from '../commands/executor.ts';
 
 /** What ends the retries of a read, besides a disconnect. */
 interface RetryLimits {

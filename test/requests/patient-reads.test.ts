@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { HoldfastError } from '../../../src/base/errors.ts';
-import { type Deferred, deferred } from '../../../src/base/wait.ts';
-import { PatientReads } from '../../../src/cluster/app/patient-reads.ts';
-import { Attempt } from '../../../src/commands/executor.ts';
+import { HoldfastError } from '../../src/base/errors.ts';
+import { type Deferred, deferred } from '../../src/base/wait.ts';
+import { Attempt } from '../../src/commands/executor.ts';
+import { PatientReads } from '../../src/requests/patient-reads.ts';
 
 test('a later read never overtakes one that is retried', async () => {
   const reads = new PatientReads(() => false);

@@ -2,10 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from 'holdfast';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { BlockedClients, valueRunner } from '../../../dist/commands/blocking/blocked-clients.js';
 import { requestOf } from '../../../dist/commands/client-api.js';
 import type { Attempt, AttemptRunner, Request } from '../../../dist/commands/executor.js';
+import { valueRunner } from '../../../dist/commands/executor.js';
 import { type Argument, native, type ReplyValue } from '../../../dist/native/addon.js';
+import { BlockedClients } from '../../../dist/requests/blocking/blocked-clients.js';
 
 /** An attempt on its way to the log and back. */
 interface Sent {

@@ -19,16 +19,12 @@ import { isBug, logBug } from '../../base/bugs.ts';
 import { copyError, HoldfastError } from '../../base/errors.ts';
 import { unwatchAbort, watchAbort } from '../../base/wait.ts';
 import {
-  type Argument,
-  type AttemptReason,
-  type NativeHandle,
-  native,
-  type ReplyValue,
-} from '../../native/addon.ts';
-import type { KeyspaceClock } from '../../native/keyspace-clock.ts';
-import type { Waiter } from '../../native/wake-up-socket.ts';
-import { decodeReply } from '../../resp/codec/reply.ts';
-import { requestOf } from '../client-api.ts';
+  type BlockingRequest,
+  parseBlocking,
+  type RunArgv,
+} from '../../commands/blocking/blocking-request.ts';
+import { LongTimer } from '../../commands/blocking/long-timer.ts';
+import { requestOf } from '../../commands/client-api.ts';
 import {
   Attempt,
   type AttemptRunner,
@@ -36,9 +32,10 @@ import {
   Cancellation,
   type Request,
   type WaitEnd,
-} from '../executor.ts';
-import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.ts';
-import { LongTimer } from './long-timer.ts';
+} from '../../commands/executor.ts';
+import { type Argument, type AttemptReason, native } from '../../native/addon.ts';
+import type { KeyspaceClock } from '../../native/keyspace-clock.ts';
+import type { Waiter } from '../../native/wake-up-socket.ts';
 import { type BlockingPlatform, threadPlatform } from './platform.ts';
 import { type Push, pushOf } from './pushes.ts';
 import { beginsWithEntry, missedEntry } from './uncopied-entry.ts';
@@ -59,23 +56,6 @@ interface Owner {
   onAttempt(request: Request): void;
   /** Starts attempts for `count` elements that were pushed to `key`, which is a result of {@link textOf}. */
   servePush(key: string, count: number): void;
-}
-
-/** Returns a runner for replies that are JavaScript values. */
-export function valueRunner(
-  handle: NativeHandle | undefined,
-  bytes: boolean,
-  run: (request: Request) => ReplyValue | Promise<ReplyValue>,
-): AttemptRunner<ReplyValue> {
-  return {
-    handle,
-    format: bytes ? 'bytes' : 'strings',
-    nothing: null,
-    run,
-    decode: (reply) => decodeReply(reply, bytes),
-    isNothing: (reply) => reply === null,
-    valueOf: (reply) => reply,
-  };
 }
 
 /** Whether the command removes an element of a list or sorted set. */
@@ -521,7 +501,7 @@ export class BlockedClients {
 
   /**
    * Serves clients after writes that were just sent. Their attempts follow the writes in the log, before any later request
-   * of this process. Each executor calls this for its writes.
+   * of this process. `RequestPath` calls this for all writes.
    */
   follow(requests: readonly Request[]): void {
     if (this.#byKey.size === 0) return;

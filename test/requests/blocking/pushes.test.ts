@@ -1,8 +1,8 @@
 /** The writes that can serve blocked clients, compared with what random commands of all families do. */
 import { afterAll, describe, expect, test } from 'vitest';
-import { pushOf } from '../../../dist/commands/blocking/pushes.js';
 import { factOf } from '../../../dist/commands/facts.js';
 import { native } from '../../../dist/native/addon.js';
+import { pushOf } from '../../../dist/requests/blocking/pushes.js';
 import { FAMILIES } from '../../differential/families/index.ts';
 import { Generator } from '../../differential/generate.ts';
 import { SeededRandom } from '../../support/random.ts';
