@@ -18,21 +18,27 @@ function watchThreads(
   pids: readonly number[],
   name: string,
   parse: (text: string) => number,
+  threadsOf = (pid: number): readonly (string | number)[] => readdirSync(`/proc/${pid}/task`),
 ): () => number | null {
   if (!HAS_USAGE) return () => null;
-  const files = () =>
-    pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}/${name}`));
+  const files = () => pids.flatMap((pid) => threadsOf(pid).map((id) => `/proc/${pid}/task/${id}/${name}`));
   const count = (file: string) => parse(read(file)) || 0;
   const before = new Map(files().map((file) => [file, count(file)]));
   return () => files().reduce((sum, file) => sum + Math.max(0, count(file) - (before.get(file) ?? 0)), 0);
 }
+
+const cpuMsIn = (schedstat: string): number => Number.parseInt(schedstat, 10) / 1e6;
 
 /**
  * Starts measuring CPU time across all threads of `pids`, and returns a function that gives the milliseconds
  * used so far. Uses `schedstat`, which counts nanoseconds, because per-process totals count 10 ms ticks.
  */
 export const watchCpu = (pids: readonly number[]): (() => number | null) =>
-  watchThreads(pids, 'schedstat', (text) => Number.parseInt(text, 10) / 1e6);
+  watchThreads(pids, 'schedstat', cpuMsIn);
+
+/** Like {@link watchCpu}, for the main thread of each process. */
+export const watchMainCpu = (pids: readonly number[]): (() => number | null) =>
+  watchThreads(pids, 'schedstat', cpuMsIn, (pid) => [pid]);
 
 /** Like {@link watchCpu}, for voluntary context switches. A process's own `status` counts only its main thread. */
 export const watchWakeUps = (pids: readonly number[]): (() => number | null) =>

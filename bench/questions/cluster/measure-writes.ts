@@ -115,15 +115,19 @@ export function writeCosts(context: Context) {
       'to wake its worker and then the caller. That adds two syscalls per batch, even a batch of one write.',
     columns: [
       cost('CPU time per request', 'µs'),
+      cost('of that, in application threads', 'µs'),
       cost('wake-ups per request'),
       cost('write syscalls per request'),
       { name: 'requests per log entry', unit: '', better: 'higher' },
     ],
   });
   return (system: System, group: string | undefined, phases: readonly Phase[]): void => {
-    const [cpuMs, entries] = [perRequest(phases, 'cpuMs'), perRequest(phases, 'entries')];
+    const entries = perRequest(phases, 'entries');
+    const times = [perRequest(phases, 'cpuMs'), perRequest(phases, 'mainCpuMs')].map(
+      (ms) => ms && 1_000 * ms,
+    );
     const counts = [perRequest(phases, 'wakeUps'), perRequest(phases, 'writeCalls')];
     addSyncs(system, group, phases);
-    add(system, group, [cpuMs && 1_000 * cpuMs, ...counts, entries && 1 / entries]);
+    add(system, group, [...times, ...counts, entries && 1 / entries]);
   };
 }

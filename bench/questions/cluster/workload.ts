@@ -6,7 +6,7 @@ import type { ApplicationName } from '../../applications/index.ts';
 import { clockMs, type Load } from '../../applications/load.ts';
 import { quantile } from '../../harness/statistics.ts';
 import type { ApplicationProcess, Deployment } from '../../systems/deployment.ts';
-import { watchCpu, watchWakeUps, watchWriteCalls } from '../../systems/usage.ts';
+import { watchCpu, watchMainCpu, watchWakeUps, watchWriteCalls } from '../../systems/usage.ts';
 
 const DELIVERY_POLL_MS = 5;
 /**
@@ -31,7 +31,9 @@ export interface Phase {
   readonly shares: readonly Share[];
   /** The CPU time of all application processes and servers, or null if this computer does not report it. */
   readonly cpuMs: number | null;
-  /** The voluntary context switches of their threads, or null if this computer does not report them. */
+  /** The part of it that the main threads of the application processes have used. */
+  readonly mainCpuMs: number | null;
+  /** The voluntary context switches of all threads, or null if this computer does not report them. */
   readonly wakeUps: number | null;
   /** The `write` system calls of the same processes, or null if this computer does not report them. */
   readonly writeCalls: number | null;
@@ -65,7 +67,7 @@ export const requestsIn = (phases: readonly Pick<Phase, 'shares'>[]): number =>
 /** Returns a per-request cost summed over all processes, or null if it was not measured. */
 export function perRequest(
   phases: readonly Phase[],
-  cost: 'cpuMs' | 'wakeUps' | 'writeCalls' | 'syncs' | 'entries',
+  cost: 'cpuMs' | 'mainCpuMs' | 'wakeUps' | 'writeCalls' | 'syncs' | 'entries',
 ): number | null {
   if (phases.some((phase) => phase[cost] === null)) return null;
   return sum(phases.map((phase) => phase[cost] ?? 0)) / requestsIn(phases);
@@ -163,13 +165,20 @@ export class Workload {
   }
 
   async #measure(load: Load, machine: string | undefined): Promise<Omit<Phase, 'entries'>> {
-    const { pids, site } = this.#deployment;
+    const { pids, site, applications } = this.#deployment;
     const callers = this.#callers.filter((_, at) => machine === undefined || site.names[at] === machine);
     const [cpuMs, wakeUps, writeCalls] = [watchCpu(pids), watchWakeUps(pids), watchWriteCalls(pids)];
+    const mainCpuMs = watchMainCpu(applications.flatMap(({ process }) => process.pid ?? []));
     const syncs = site.syncs?.watch();
     const runs = await Promise.all(callers.map((caller) => caller.call('run', this.#name, load)));
     const deliveredMs = await this.#untilDelivered();
-    const used = { cpuMs: cpuMs(), wakeUps: wakeUps(), writeCalls: writeCalls(), syncs: syncs?.() ?? null };
+    const used = {
+      cpuMs: cpuMs(),
+      mainCpuMs: mainCpuMs(),
+      wakeUps: wakeUps(),
+      writeCalls: writeCalls(),
+      syncs: syncs?.() ?? null,
+    };
     const shares = runs.map(async ({ startMs, endMs, latenciesMs }, at) => ({
       requests: latenciesMs.length,
       perSecond: (1_000 * latenciesMs.length) / ((deliveredMs ?? endMs) - startMs),

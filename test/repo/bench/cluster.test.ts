@@ -150,6 +150,7 @@ describe('the load', () => {
     const phase: Phase = {
       shares: [share(900, 1, 1, 1, 1, 1), share(100, 4, 5, 6)],
       cpuMs: 0,
+      mainCpuMs: 0,
       wakeUps: 0,
       writeCalls: 0,
       syncs: 0,
