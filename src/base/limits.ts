@@ -93,13 +93,13 @@ export const limits = {
   respConnectionsMax: 10_000,
   /** The part of the file descriptors of the process that Redis clients leave for the store and the application. */
   respSpareDescriptorsFraction: 0.25,
-  /** Arguments of a request. The log has the same limit. */
+  /** Arguments of a request. Must equal `REQUEST_ARGS_MAX` in `native/src/resp/mod.rs`, which the parser checks. */
   respRequestArgumentsMax: 1024 * 1024,
   /** Size of an argument, and so of a value. */
   respBulkBytesMax: 512 * MiB,
   /** Size of all arguments of a request. A value of the greatest size fits, and the request fits a frame. */
   respRequestBytesMax: 513 * MiB,
-  /** Size of a protocol line: a length or an inline command. */
+  /** Size of an inline command. For a line with a length, see `NUMBER_LINE_BYTES_MAX` in `native/src/resp/line.rs`. */
   respLineBytesMax: 64 * KiB,
   /** Requests of a connection without a reply. Above this, no more are read. */
   respPendingMax: 2_048,

@@ -233,7 +233,7 @@ export interface LogSalvage {
   readonly missingBytes: number;
 }
 
-/** `Event` describes each kind. */
+/** `Event` in `native/src/disk/writer.rs` describes each kind. */
 export interface NativeDiskEvent {
   readonly event: 'opened' | 'finished' | 'failed' | 'closed' | 'shortage' | 'crashed';
   readonly log?: number;
@@ -297,7 +297,7 @@ export interface NativeRecord {
   readonly entry?: NativeNewEntry;
 }
 
-/** What a function throws if it fails because of a file. `Error` describes each kind. */
+/** What a function throws if it fails because of a file. `native/src/disk/error.rs` describes each kind. */
 export interface NativeDiskFailure {
   readonly failure: 'corrupt' | 'newerFormat' | 'foreign' | 'io' | 'moved' | 'inUse' | 'invalid';
   readonly path: string;
@@ -814,7 +814,7 @@ export interface NativeRdbNewFile {
   remove(): Promise<void>;
 }
 
-/** The end of a `Pipe` that JavaScript has. */
+/** JavaScript's end of a `Pipe`, which queues bytes to or from a job. No call blocks. */
 export interface NativeRdbPipe {
   /** Number of unread bytes. */
   readonly bytes: number;

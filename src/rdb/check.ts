@@ -6,10 +6,12 @@ import { checkOptions, listenerOf } from './options.ts';
 import { feed, type Listener, type OpenSource, openSource, pathOf, type RdbSource } from './source.ts';
 import { runWatched, type Watched } from './watched.ts';
 
+type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
+
 /** The result for an intact file. */
-export interface Checked extends RdbChecked {
+export interface Checked extends Writable<RdbChecked> {
   /** Size of the file up to the end of its checksum. */
-  readonly bytes: number;
+  bytes: number;
 }
 
 /** Options for {@link checkRdb}. */

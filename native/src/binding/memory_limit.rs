@@ -1,4 +1,5 @@
 //! The memory limit of keyspaces, and the access hints that guide their evictions. JavaScript has checked the options.
+//! `keyspace/memory/hints.rs` has the format of the hints (rule D9).
 
 use super::activity::find;
 use super::runtime::guard::{self, Refused};

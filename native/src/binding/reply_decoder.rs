@@ -1,7 +1,7 @@
 //! Turns encoded replies into the values that a direct call returns: see `src/resp/codec/reply.ts`.
 
 use super::runtime::argument::{self, byte_array, flag};
-use super::runtime::env::{Maker, call_function};
+use super::runtime::env::{Maker, call_function, call_maker};
 use super::runtime::failure::{Failure, Outcome};
 use super::runtime::js::{self, Items};
 use crate::resp::{Cursor, Item, read_count, read_item};
@@ -37,10 +37,15 @@ impl Decoder<'_> {
         match read_item(&mut self.cursor, depth)? {
             Item::Scalar(reply) => js::reply(self.env, &reply, false),
             Item::Bulk(bytes) => self.bulk(bytes),
-            Item::Aggregate(b'*', count) => self.items(count, depth)?.finish(),
-            Item::Aggregate(b'~', count) => self.items(count, depth)?.made(Maker::Set),
-            Item::Aggregate(b'%', count) => self.items(count, depth)?.made(Maker::Map),
-            Item::Aggregate(_, count) => self.items(count, depth)?.made(Maker::Pairs),
+            Item::Aggregate(kind, count) => {
+                let maker = match kind {
+                    b'*' => return self.array(count, depth),
+                    b'~' => Maker::Set,
+                    b'%' => Maker::Map,
+                    _ => Maker::Pairs,
+                };
+                call_maker(self.env, maker, &[self.array(count, depth)?])
+            }
         }
     }
 
@@ -55,13 +60,14 @@ impl Decoder<'_> {
         call_function(self.env, self.bulk_of, &arguments)
     }
 
-    #[inline(always)]
-    fn items(&mut self, count: usize, depth: usize) -> Result<Items, Failure> {
+    /// Not inlined, so that each level of a nested reply has only one [`Items`] on the stack.
+    #[inline(never)]
+    fn array(&mut self, count: usize, depth: usize) -> Outcome {
         let mut items = Items::new(self.env);
         for _ in 0..count {
             items.push(self.value(depth + 1)?)?;
         }
-        Ok(items)
+        items.finish()
     }
 }
 
@@ -76,7 +82,7 @@ pub fn decode_messages(env: napi_env, arguments: [napi_value; 3]) -> Outcome {
     let (mut decoder, mut messages) = (Decoder::new(env, arguments, 0)?, Items::new(env));
     while decoder.cursor.at < decoder.cursor.bytes.len() {
         let count = read_count(&mut decoder.cursor)?.unwrap_or(0);
-        messages.push(decoder.items(count, 0)?.finish()?)?;
+        messages.push(decoder.array(count, 0)?)?;
     }
     messages.finish()
 }

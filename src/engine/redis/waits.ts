@@ -9,7 +9,7 @@ import { parseBlocking } from '../../commands/blocking/blocking-request.ts';
 import { requestOf } from '../../commands/client-api.ts';
 import type { AttemptRunner, BlockingExecutor, Request, WaitEnd } from '../../commands/executor.ts';
 import type { ReplyValue } from '../../native/addon.ts';
-import { single } from './exchange.ts';
+import { keysOf, single } from './exchange.ts';
 import type { Exchange } from './link.ts';
 import type { RedisServer } from './server.ts';
 import type { Destination, RedisServers } from './servers.ts';
@@ -26,12 +26,12 @@ export class RedisWaits implements BlockingExecutor {
     const { timeoutMs, signal } = end;
     signal?.throwIfAborted();
     const parsed = parseBlocking(request);
-    if (parsed === undefined) return runner.run(request);
+    if (parsed === undefined && !mayBeNewerRead(request)) return runner.run(request);
     const startMs = performance.now();
-    const blocking = (await parsed.resolveIds?.((argv) => runner.run(requestOf(argv)))) ?? parsed;
-    const resolved = blocking.requestFor([...blocking.keys.keys()]);
+    const blocking = (await parsed?.resolveIds?.((argv) => runner.run(requestOf(argv)))) ?? parsed;
+    const resolved = blocking?.requestFor([...blocking.keys.keys()]) ?? request;
     const signals = [this.#closed.signal, ...(signal === undefined ? [] : [signal])];
-    return this.#servers.run(this.#servers.slotOf(blocking.keys), (destination) => {
+    return this.#servers.run(this.#servers.slotOf(blocking?.keys ?? keysOf([request])), (destination) => {
       const timed =
         timeoutMs === undefined ? resolved : withTimeout(resolved, startMs + timeoutMs - performance.now());
       return block(destination, { ...single(timed, runner.format === 'bytes'), blocks: true }, signals);
@@ -42,6 +42,14 @@ export class RedisWaits implements BlockingExecutor {
   refuse(error: HoldfastError): void {
     this.#closed.abort(error);
   }
+}
+
+/**
+ * The server may accept an option that our parser refuses, such as `MAXCOUNT` of Redis 8.10. Such a request must not block
+ * the shared connection.
+ */
+function mayBeNewerRead({ argv, command }: Request): boolean {
+  return command.name.startsWith('xread') && argv.some((argument) => /^block$/i.test(String(argument)));
 }
 
 /** Sets the timeout in the request of a blocking method. */

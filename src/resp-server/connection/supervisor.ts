@@ -1,6 +1,5 @@
 /** What applies to every request of a client: statistics, the slow log, monitors, pauses and `CLIENT REPLY`. */
 
-import { logBug } from '../../base/bugs.ts';
 import { factOf } from '../../commands/facts.ts';
 import { RUNS_SCRIPT } from '../../commands/script-caller.ts';
 import { type Encoded, native } from '../../native/addon.ts';
@@ -182,7 +181,7 @@ export class Supervisor {
   /** A transaction runs in one step, so `EXEC` has its whole time. */
   #recordTransaction(queued: readonly Call[], reply: Encoded, scripts: Buffer[]): void {
     if (!/^\*\d/.test(startOf(reply))) return;
-    const replies = reply.includes('\n-') ? itemsOf(reply) : [];
+    const replies = reply.includes('\n-') ? splitArray(encode.bytesOf(reply)) : [];
     queued.forEach((call, at) => {
       this.#record(call, 0, replies[at] ?? '');
       this.#show(call, scripts);
@@ -217,14 +216,4 @@ function startOf(reply: Encoded): string {
 /** Returns the start of the text of an error reply, and `undefined` for other replies. */
 function errorOf(reply: Encoded): string | undefined {
   return reply[0] === '-' || reply[0] === 0x2d ? startOf(reply).slice(1) : undefined;
-}
-
-/** Returns no items if the array contains a type that only commands of the connection return. */
-function itemsOf(reply: Encoded): Buffer[] {
-  try {
-    return splitArray(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply);
-  } catch (error) {
-    if ((error as Error).name !== 'RangeError') logBug(error);
-    return [];
-  }
 }

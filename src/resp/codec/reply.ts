@@ -10,6 +10,7 @@ import { tagged, tagOf } from '../../base/error-tags.ts';
 import { HoldfastError, internalError, protocolError } from '../../base/errors.ts';
 import { isError, messageOf } from '../../base/kinds.ts';
 import { type Encoded, native, type ReplyValue } from '../../native/addon.ts';
+import { answered } from '../../native/answered.ts';
 import { ReplySplitter } from './reply-splitter.ts';
 
 const CARRIAGE_RETURN = 0x0d;
@@ -23,7 +24,7 @@ export function decodeReply(resp: Buffer, bytes: boolean, start = 0): ReplyValue
   if (isOk(resp, start)) return 'OK';
   if (resp[start] === NULL) return null;
   if (resp[start] === ARRAY && resp[start + 1] === 0x30 && resp[start + 2] === CARRIAGE_RETURN) return [];
-  return smallInteger(resp, start) ?? native.decodeReply(resp, bytes, bytes ? copyOf : textOf, start);
+  return smallInteger(resp, start) ?? answered(native.decodeReply(resp, bytes, bulkOf(bytes), start));
 }
 
 /** Decodes consecutive replies. */
@@ -36,13 +37,15 @@ export function decodeReplies(resp: Buffer, bytes: boolean): ReplyValue[] {
  * take the items of a push for pairs.
  */
 export function decodeMessages(resp: Buffer, bytes: boolean): ReplyValue[][] {
-  return native.decodeMessages(resp, bytes, bytes ? copyOf : textOf);
+  return answered(native.decodeMessages(resp, bytes, bulkOf(bytes)));
 }
 
 /** Splits an encoded array into its encoded items. */
 export function splitArray(resp: Buffer): Buffer[] {
   return new ReplySplitter().split(resp.subarray(resp.indexOf(LINE_FEED) + 1));
 }
+
+const bulkOf = (bytes: boolean) => (bytes ? copyOf : textOf);
 
 function copyOf(resp: Buffer, start: number, end: number): Buffer {
   const copy = Buffer.allocUnsafe(end - start);

@@ -25,7 +25,7 @@ pub struct Disk {
     pub(super) stepped: Option<super::simulator::SteppedWriter>,
 }
 
-/// [`Event`] describes each kind.
+/// `Event` in `native/src/disk/writer.rs` describes each kind.
 #[napi(object, js_name = "NativeDiskEvent", object_from_js = false)]
 #[derive(Default)]
 pub struct DiskEvent {

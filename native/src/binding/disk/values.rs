@@ -151,7 +151,7 @@ pub fn parse_records(records: Vec<NewRecord>) -> Result<Vec<Record>, Refused> {
     Ok(parsed)
 }
 
-/// What a function throws if it fails because of a file. [`Error`] describes each kind.
+/// What a function throws if it fails because of a file. `native/src/disk/error.rs` describes each kind.
 #[napi(object, js_name = "NativeDiskFailure")]
 pub struct DiskFailure {
     #[napi(ts_type = "'corrupt' | 'newerFormat' | 'foreign' | 'io' | 'moved' | 'inUse' | 'invalid'")]

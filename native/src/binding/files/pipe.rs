@@ -83,7 +83,7 @@ impl Pipe {
     }
 }
 
-/// The end of a [`Pipe`] that JavaScript has.
+/// JavaScript's end of a [`Pipe`], which queues bytes to or from a job. No call blocks.
 #[napi(custom_finalize)]
 #[derive(Default)]
 pub struct RdbPipe {

@@ -1,5 +1,6 @@
 //! Tools for RDB files, which receive and return data in chunks. Only the thread that created an object uses it. Methods
-//! throw the code `CORRUPT`, `NOT_SUPPORTED`, `IO` or `ERR`.
+//! throw the code `CORRUPT`, `NOT_SUPPORTED`, `IO` or `ERR`. If a file ends inside a chunk, `push` returns less than the
+//! length of that chunk.
 
 use crate::binding::files::rdb::{ERR, RdbUnsupported, Refused, field, unreadable};
 use crate::binding::runtime::guard::finalize;

@@ -67,8 +67,8 @@ pub fn publish_log(array: &mut Float64Array, log: &Shard) {
 
 /// Writes each [`FollowerField`] of each follower, one follower after the other.
 pub fn publish_followers(array: &mut Float64Array, leader: &Leader) {
-    let rows = slots_of(array).chunks_exact_mut(FOLLOWER_FIELDS);
-    for (slots, progress) in rows.zip(leader.followers()) {
+    let (rows, _) = slots_of(array).as_chunks_mut::<FOLLOWER_FIELDS>();
+    for (slots, progress) in rows.iter_mut().zip(leader.followers()) {
         for (field, value) in fields_of_follower(progress) {
             slots[field as usize] = value;
         }
