@@ -34,12 +34,12 @@ export interface PipelineFunctions {
    * (rule F12). Both may be empty. Returns whether there were any.
    */
   announceWrites(argv: readonly Argument[], input: Buffer): boolean;
+  /** Likewise, makes the next read barrier wait for the intents on the keys of these reads. */
+  findIntents(argv: readonly Argument[], input: Buffer): boolean;
   /** Finds the requests for one shard that can wait together, and runs none of them. */
   measurePipeline(input: Buffer, state: Int32Array, takesOnlyWrites: boolean): void;
   /** Returns measured requests as a request chunk. It can end before the input does. */
   encodePipeline(input: Buffer, state: Int32Array): Encoded;
-  /** Makes the next read barrier wait for the intents on the keys of measured reads (rule F12). */
-  findIntents(input: Buffer, state: Int32Array): void;
   /** Returns the present size of the values that a request reads completely. */
   expectedBytes(argv: readonly Argument[]): number;
   /**

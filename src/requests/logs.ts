@@ -25,7 +25,7 @@ export interface Sender {
   ): Promise<R>;
   /** Runs commands atomically. `decode` converts the array of their replies. */
   transaction<R>(argvs: readonly (readonly Argument[])[], decode: Decode<R>, isPatient?: boolean): Promise<R>;
-  /** Resolves to one reply for each request. A request that may have changed data fails with its own error reply. */
+  /** Resolves to one reply for each request. Forwarded patient reads reject together, so that they can be resent. */
   batch(batch: RequestBatch, decode: Decode<Encoded>, isPatient?: boolean): Promise<Encoded[]>;
 }
 

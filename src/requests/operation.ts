@@ -10,6 +10,8 @@ import type { Facts } from './plan.ts';
 import type { ReplyFormat } from './reply-format.ts';
 import { type Route, routeOf, routeOfAll } from './route.ts';
 
+const NO_INPUT = Buffer.alloc(0);
+
 /** `R` is the type of its reply. */
 export interface Operation<R> extends Facts {
   /** Empty for a pipeline, whose requests only native code has parsed. */
@@ -23,7 +25,7 @@ export interface Operation<R> extends Facts {
   run(handle: NativeHandle, readerThreads?: ReaderThreads): R | Promise<R> | undefined;
   /** Sends it to a shard. `handle` provides the facts of this process that a script may ask for. */
   send(sender: Sender, handle: NativeHandle, isPatient: boolean): Promise<R>;
-  /** Returns the operation that runs after a read barrier, which has yet to be sent. */
+  /** Makes the next read barrier wait for the intents on its keys (rule F12). Returns the operation that runs after it. */
   beforeBarrier(handle: NativeHandle): Operation<R>;
 }
 
@@ -67,8 +69,8 @@ export class Commands<R> implements Operation<R> {
     return this.#only?.keepsOrder === true;
   }
 
-  get barrier(): Request['barrier'] {
-    return this.#only?.barrier;
+  get skipsMemory(): boolean {
+    return this.#only?.barrier !== undefined;
   }
 
   get decode(): Decode<R> {
@@ -105,7 +107,8 @@ export class Commands<R> implements Operation<R> {
   }
 
   /** Copies the arguments, because the caller may change its Buffers before the read runs. */
-  beforeBarrier(): Commands<R> {
+  beforeBarrier(handle: NativeHandle): Commands<R> {
+    for (const { argv } of this.requests) handle.findIntents(argv, NO_INPUT);
     const requests = this.requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
     return new Commands(requests, this.#only && requests[0], this.route, this.#format);
   }

@@ -6,12 +6,24 @@ import type { Argument, Encoded } from '../native/addon.ts';
 import { failure } from '../resp/codec/encode.ts';
 import { Commands, type Operation } from './operation.ts';
 import type { RequestPath } from './path.ts';
-import { mayFollow, type Pending, type Plan, planOf, type Step } from './plan.ts';
+import { type Facts, mayFollow, type Pending, type Plan, planOf, type Step } from './plan.ts';
 import { ReplyBudget } from './reply-budget.ts';
 import { RESP } from './reply-format.ts';
 import type { Route, ShardId } from './route.ts';
 
 const RESOLVED = Promise.resolve();
+
+/** What the order needs to know of an operation. */
+type Described = Facts & Pick<Operation<unknown>, 'requests'>;
+
+/** Stands for requests whose keys belong to several shards. Their caller may still run some of them, so they run alone. */
+const CROSS_SLOT: Described = {
+  route: 'all',
+  writes: true,
+  readsAllKeys: false,
+  skipsMemory: true,
+  requests: [],
+};
 
 /** The client of a connection. */
 export interface Caller {
@@ -37,7 +49,7 @@ export class RequestOrder implements Pending {
   #count = 0;
   /** The shard of the pending requests, or `all` if they may not share one. */
   #route: Route = 'all';
-  /** Whether a request has become pending in this turn. Further reads of the turn share its barrier or log entry. */
+  /** Whether a request has become pending since the last microtask. Further reads until then share its barrier or log entry. */
   #hasNewRequest = false;
 
   constructor(path: RequestPath, caller: Caller) {
@@ -76,19 +88,18 @@ export class RequestOrder implements Pending {
     if (this.path.announceWrites(argv, input)) this.hasAnnouncedWrites = true;
   }
 
-  /** Requests that fail with `CROSSSLOT` have no effect, so they count as none. */
-  #describe(requests: readonly Request[]): Operation<unknown> {
+  #describe(requests: readonly Request[]): Described {
     const [first] = requests;
     const { shardCount } = this.path;
     const build = () =>
       first !== undefined && requests.length === 1
         ? Commands.command(first, RESP[0], shardCount)
         : Commands.transaction(requests, RESP[0], shardCount);
-    return attempt(build) ?? Commands.transaction([], RESP[0], shardCount);
+    return attempt(build) ?? CROSS_SLOT;
   }
 
   /** Returns the plan, or `undefined` if the operation has to wait. */
-  #admit(operation: Operation<unknown>): Plan | undefined {
+  #admit(operation: Described): Plan | undefined {
     const plan = planOf(operation, this, this.path);
     if (this.isIdle || plan.step === 'refuse') return plan;
     if (!mayFollow(plan, this) || !this.#sharesShard(operation.route)) return undefined;
@@ -110,7 +121,7 @@ export class RequestOrder implements Pending {
   }
 
   /** Returns whether a read may join the pending requests. If so, reserves the memory for its reply. */
-  #admitRead({ route, requests }: Operation<unknown>): boolean {
+  #admitRead({ route, requests }: Described): boolean {
     const isHosted = !this.path.lacks(route);
     if (this.#budget.isUsedUp || (isHosted && this.#awaitsLease)) return false;
     if (isHosted) this.#budget.reserve(requests, this.path.handle);
@@ -132,7 +143,7 @@ export class RequestOrder implements Pending {
   }
 
   #add<R extends Encoded | Encoded[]>(
-    operation: Operation<unknown>,
+    operation: Described,
     { step }: Plan,
     reply: R | Promise<R>,
     fail: (error: unknown) => Encoded,
@@ -162,7 +173,7 @@ export class RequestOrder implements Pending {
     return reply;
   };
 
-  #noteWrites({ writes, route }: Operation<unknown>): void {
+  #noteWrites({ writes, route }: Described): void {
     if (!writes) return;
     for (let shard = 0; shard < this.path.shardCount; shard++)
       if (route === 'all' || route === shard) this.#caller.writtenShards.add(shard);

@@ -5,8 +5,9 @@
  * |---|---|
  * | a command or transaction, or unparsed requests, become an operation | `operation.ts`, `pipeline.ts` |
  * | its keys select the shard | `route.ts` |
+ * | its plan says whether memory answers it, or it goes to the log, a read barrier or the leader | `plan.ts` |
  * | it may have to wait for its connection's earlier requests | `order.ts` |
- * | memory answers it, or it goes to the log, a read barrier or the leader | `plan.ts` decides, and this file acts |
+ * | the plan is carried out | this one |
  * | a blocking command repeats these steps for each attempt | `blocking/` |
  * | the reply becomes a value, or RESP | `reply-format.ts` |
  */
@@ -149,9 +150,10 @@ export class RequestPath implements Shards {
    */
   async #readAfterBarrier<R>(operation: Operation<R>, { afterBarrier, readerThreads }: Logs): Promise<R> {
     const read = withSameTouch(() => operation.run(afterBarrier, readerThreads));
-    const asksLeader = operation.barrier === 'leader';
+    const [first] = operation.requests;
+    const asksLeader = first?.barrier === 'leader';
     const barriers = () => Promise.all(this.#logsOf(operation.route).map((log) => log.barrier(asksLeader)));
-    await (this.#patientReads?.run(barriers, { attempt: operation.requests[0]?.attempt }) ?? barriers());
+    await (this.#patientReads?.run(barriers, { attempt: first?.attempt }) ?? barriers());
     timeSlice.note(stopwatchMs());
     const reply = read();
     if (reply === undefined) throw notReady();
@@ -165,7 +167,7 @@ export class RequestPath implements Shards {
     const send = (): Promise<R> =>
       route === 'all'
         ? forwarding.readAllShards(first as Request, decode as NonNullable<typeof decode>)
-        : operation.send(forwarding.senderOf(route), this.handle, false);
+        : operation.send(forwarding.senderOf(route), this.handle, this.isPatient);
     return (
       this.#patientReads?.run(send, { attempt: first?.attempt, timeoutsMax: FORWARDED_TIMEOUTS_MAX }) ??
       send()

@@ -99,8 +99,8 @@ const isError = (reply: Encoded): boolean => reply[0] === '-' || reply[0] === 0x
 class Pipeline implements Operation<Encoded[]> {
   readonly requests = NO_REQUESTS;
   readonly readsAllKeys = false;
-  /** {@link startPipeline} has already tried memory. */
-  readonly barrier = 'any';
+  /** {@link startPipeline} has already tried it, if the order allowed that. */
+  readonly skipsMemory = true;
   readonly route = resultAt(At.shard);
   readonly writes = resultAt(At.writes) !== 0;
   /** These three fields describe the requests that have started, which {@link send} can shorten. */
@@ -119,10 +119,8 @@ class Pipeline implements Operation<Encoded[]> {
 
   readonly fail = (error: unknown, count = this.count): string => failure(error).repeat(count);
 
-  /** Only the first read has asked for a lease, but the barrier should wait for the intents of all (rule F12). */
   beforeBarrier(handle: NativeHandle): this {
-    prepare(0, this.#client);
-    handle.findIntents(this.#input, state);
+    handle.findIntents([], this.#input);
     return this;
   }
 

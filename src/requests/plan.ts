@@ -20,7 +20,9 @@ export interface Plan {
 }
 
 /** What the plan depends on in a command, a transaction or a pipeline. */
-export interface Facts extends Pick<Request, 'keepsOrder' | 'barrier'> {
+export interface Facts extends Pick<Request, 'keepsOrder'> {
+  /** Whether memory must not answer it without a barrier, even under a lease. */
+  readonly skipsMemory: boolean;
   readonly route: Route;
   /** Whether any of its commands writes. */
   readonly writes: boolean;
@@ -52,7 +54,7 @@ export const UNORDERED: Pending = { step: undefined, hasAnnouncedWrites: false }
 /** Returns the plan for a request. Its step may differ from that of the pending requests: see {@link mayFollow}. */
 export function planOf(request: Facts, pending: Pending, shards: Shards): Plan {
   if (request.writes) return { triesMemory: false, step: shards.refuses(request.route) ? 'refuse' : 'log' };
-  const triesMemory = pending.step === undefined && request.barrier === undefined;
+  const triesMemory = pending.step === undefined && !request.skipsMemory;
   // A barrier could wait for the intent of an announced write, while that write waits for this very read.
   const prefersLog = pending.step === 'log' || pending.hasAnnouncedWrites || request.keepsOrder;
   if (prefersLog && mayLogRead(request, shards)) return { triesMemory, step: 'log' };

@@ -35,7 +35,7 @@ export class ReplyBudget {
     this.hasGuessed = true;
   }
 
-  /** Takes the size of the reply to a pending request. */
+  /** Takes the size of the reply to a pending command or transaction. The reads of a pipeline are never guessed. */
   received(bytes: number): void {
     this.#largestBytes = Math.max(this.#largestBytes, bytes);
     this.#guessBytes = Math.max(this.#guessBytes, bytes);

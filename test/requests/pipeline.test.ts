@@ -26,7 +26,7 @@ test('reads share a barrier, and a write behind them waits', async () => {
   expect(log.started).toEqual(['barrier', 'batch of 1']);
 });
 
-test('reads that are ahead of a write share its log entry, instead of delaying it by a barrier', () => {
+test('without a commit page, reads that are ahead of a write share its log entry, instead of delaying it by a barrier', () => {
   const { log, send } = connection();
   expect(send('GET a; SET a 1; GET a')?.count).toBe(3);
   expect(log.started).toEqual(['batch of 3']);

@@ -52,3 +52,18 @@ test.each(['ends', 'fails'])(
     expect(Buffer.concat(received).equals(Buffer.concat(replies))).toBe(true);
   },
 );
+
+test('pieces stay in order when the reader pauses and resumes between them', async () => {
+  const [client, server] = MemorySocket.pair();
+  let received = '';
+  server.on('data', (piece) => {
+    received += piece;
+    if (received.length % 3 === 0) server.pause();
+  });
+  for (const digit of '0123456789') {
+    client.write(digit);
+    await nextTurn();
+    if (Number(digit) % 4 === 0) server.resume();
+  }
+  await expect.poll(() => server.resume() && received).toBe('0123456789');
+});

@@ -124,6 +124,7 @@ fn functions_of(env: napi_env, handle: Handle) -> Outcome {
     blocked_clients::add_all(env, functions, &handle)?;
     resp_reply::add_all(env, functions, &handle)?;
     super::calls::pipeline::add_all(env, functions, &handle)?;
+    super::calls::intents::add_all(env, functions, &handle)?;
     Ok(functions)
 }
 

@@ -186,7 +186,7 @@ export class ShardClient implements ShardLog {
     this.writer.writeChunk(requests, count);
     return new Promise((resolve, reject) => {
       const sizeBytes = Math.ceil(requests.length / count);
-      const onFailure = this.mayTakeEffect ? undefined : reject;
+      const onFailure = isPatient && !this.mayTakeEffect ? reject : undefined;
       const pending = new PendingBatch(count, sizeBytes, decode, resolve, onFailure, isPatient);
       for (let i = 0; i < count; i++) this.#pending.add(++this.#lastId, pending);
       this.#pendingBytes += count * sizeBytes;

@@ -113,6 +113,8 @@ export class RequestParser {
     take: (input: Buffer, start: number) => T | undefined,
   ): T | undefined {
     if (this.#missing > 0 || !this.#hasMinBytes() || this.#buffer[this.#position] !== STAR) return undefined;
+    // Requests that have waited start together with those that have arrived meanwhile.
+    if (this.#pieceBytes > 0 && this.bufferedBytes <= PIECE_BYTES) this.#join();
     const taken = take(this.#buffer, this.#position);
     if (taken === undefined) return undefined;
     this.#position += taken.bytes;
@@ -182,6 +184,13 @@ export class RequestParser {
     const unread = this.#buffer.length - this.#position;
     if (unread >= this.#minBytes) return true;
     if (unread + this.#pieceBytes < this.#minBytes) return false;
+    this.#join();
+    return true;
+  }
+
+  /** Moves pieces into `#buffer`, until it has a piece's worth more than `#minBytes`. */
+  #join(): void {
+    const unread = this.#buffer.length - this.#position;
     // Much input can wait. Joining all of it would double its memory, and each argument would keep all of it alive.
     let count = 0;
     let bytes = 0;
@@ -194,7 +203,6 @@ export class RequestParser {
     this.#position = 0;
     this.#pieceBytes -= bytes;
     this.#newPieces = Math.min(this.#newPieces, this.#pieces.length);
-    return true;
   }
 
   /** A short piece is a slice of the 64 KiB pool of `Buffer`. An idle connection must not keep all of that alive. */

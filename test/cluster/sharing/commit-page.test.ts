@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as pause, setTimeout as sleep } from 'node:timers/promises';
 import type { StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import type { ReadCounts } from '../../../src/native/addon.ts';
@@ -300,6 +300,43 @@ describe.runIf(has('Linux'))('a write intent', () => {
     }
     // On a busy machine, a read can also need a barrier because the lease has expired.
     expect((await barriers()) - before).toBeLessThan(rounds / 2);
+  });
+
+  test.each([
+    [
+      'a write that stores no intent follows it',
+      1,
+      (key: string) => [
+        ['GET', key],
+        ['EXPIRE', 'other', '100'],
+      ],
+      0,
+    ],
+    [
+      'it reads a large value behind a pending read',
+      40_000,
+      (key: string) => [
+        ['GET', `${key}:2`],
+        ['GET', key],
+      ],
+      1,
+    ],
+  ])('is found by a read although %s', async (_, bytes, requestsFor, at) => {
+    await using workers = new Workers();
+    const [active, writer, reader] = await withSlowSyncs(workers);
+    for (let round = 0; round < 5; round++) {
+      const [key, endFile] = [`session:${round}`, join(workers.dir, '..', `end-${round}`)];
+      await reader.ask('throughIoredis', 'SET', key, 'x'.repeat(bytes));
+      await active.ask('beginThroughIoredis', 'other', 'SET', `${key}:2`, 'new');
+      const beganMs = performance.now();
+      await writer.ask('beginInLongTurn', 'login', endFile, 'SET', key, 'user');
+      const replies = reader.ask<unknown[]>('inOneTurn', ...requestsFor(key));
+      await sleep(INTENT_MS / 2.5);
+      writeFileSync(endFile, '');
+      const session = (await replies)[at];
+      if (performance.now() - beganMs < INTENT_MS) expect(session).toBe('user');
+      await writer.ask('outcome', 'login');
+    }
   });
 
   test('is not stored for a write that CLIENT PAUSE holds back', async () => {

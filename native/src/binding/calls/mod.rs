@@ -6,6 +6,7 @@ pub(super) mod fast_collections;
 pub(super) mod fast_path;
 pub(super) mod generic;
 pub(super) mod handle;
+pub(super) mod intents;
 pub(super) mod partial;
 pub(super) mod pipeline;
 pub(super) mod resp_reply;

@@ -5,6 +5,7 @@
 
 use crate::binding::calls::deferred;
 use crate::binding::calls::handle::{Call, Handle, Mode, add_function};
+use crate::binding::calls::intents::finds_intent;
 use crate::binding::calls::resp_reply::{bytes, protocol_of};
 use crate::binding::runtime::argument::{Accept, Requests, append, each_element, flag, number};
 use crate::binding::runtime::failure::{Failure, Outcome};
@@ -22,7 +23,6 @@ use crate::keyspace::{DATABASE_PREFIX, DATABASES, Database, NO_MEMORY};
 use crate::nonblocking;
 use crate::reply::Reply;
 use crate::resp::{Argv, Progress, Protocol, encode_reply, encode_request, parse_request};
-use crate::state_machine::announce_intents;
 use crate::status::Status;
 use crate::version::LOCAL;
 use napi_sys::{self as sys, TypedarrayType, napi_env, napi_value};
@@ -33,12 +33,12 @@ use std::rc::Rc;
 use std::sync::{Arc, LazyLock};
 
 /// Size of the requests of a pipeline. It also ends after replies of this size.
-const BYTES_MAX: usize = 64 * 1024;
+pub const BYTES_MAX: usize = 64 * 1024;
 /// A pipeline for the log ends at this size. With its observed facts, a short `EVALSHA` can have hundreds of KiB.
 const ENCODED_BYTES_MAX: usize = 2 * BYTES_MAX;
 /// Number of requests of a pipeline.
 const REQUESTS_MAX: usize = 256;
-/// Reads of larger values end a pipeline for the log: `respPendingBytesMax / respPendingMax`.
+/// Reads of larger values end a pipeline that has to wait: `respPendingBytesMax / respPendingMax`.
 const VALUE_BYTES_MAX: usize = 16 * 1024;
 /// The assumed size of a locked value, which allows a client about 32 pending reads of such values.
 const LOCKED_VALUE_BYTES: usize = 32 * VALUE_BYTES_MAX;
@@ -96,8 +96,8 @@ struct Request<'a> {
     shard: usize,
 }
 
-/// Whether a command needs no dispatcher. That counts subcommands, refuses internal commands, lets clients block, and
-/// sends the source of `EVAL` to all shards.
+/// Whether a command needs no dispatcher. The dispatcher counts subcommands, refuses internal commands, lets clients
+/// block, and sends the source of `EVAL` to all shards.
 fn is_plain(spec: &Spec) -> bool {
     let is_special = matches!(spec.name, "eval" | "eval_ro") || spec.name.starts_with("holdfast.");
     !is_special && spec.subcommands.is_empty() && !spec.has(Flag::Blocking)
@@ -108,19 +108,6 @@ impl Request<'_> {
     /// make this peer a leaseholder.
     fn is_for_connection(&self) -> bool {
         self.spec.categories.contains(&Category::Connection)
-    }
-
-    /// Whether a key of this read has a write intent, for which the next read barrier then waits (rule F12).
-    fn finds_intent(
-        &self,
-        Registered {
-            machine, keyspace, ..
-        }: &Registered,
-    ) -> bool {
-        machine.page().is_some_and(|page| {
-            let keys = self.spec.keys_of(&self.argv);
-            page.finds_intent(keyspace, machine.now_ns(), machine.applied(), &keys)
-        })
     }
 }
 
@@ -265,7 +252,9 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
         if (request.spec.write && !handle.may_write()) || shard.keyspace.is_faulted() {
             break;
         }
-        if reader.may_serve_client(&request, shard) || (mode != handle.mode && request.finds_intent(shard)) {
+        if reader.may_serve_client(&request, shard)
+            || (mode != handle.mode && finds_intent(shard, request.spec, &request.argv))
+        {
             break;
         }
         let start = out.len();
@@ -413,6 +402,10 @@ fn measure_pipeline(call: &Call<'_, 3>) -> Outcome {
         if !shares_shard || !(spec.write || takes_reads) || matches!(spec.keys, Keys::None) {
             break;
         }
+        // The reads so far would follow this write into the log, which does not wait for the intents on their keys (rule O3).
+        if spec.write && !writes && reader.count() > 0 && shard.machine.page().is_some() {
+            break;
+        }
         // These requests will run even if the client reads no replies, so their replies must be small.
         if value_bytes(shard, reader.database, spec, &request.argv) > VALUE_BYTES_MAX {
             break;
@@ -425,16 +418,6 @@ fn measure_pipeline(call: &Call<'_, 3>) -> Outcome {
         reader.consume(&request);
     }
     reader.state[WRITES].set(writes.into());
-    js::undefined(call.env)
-}
-
-/// Makes the next read barrier wait for the intents on the keys of the measured reads (rule F12).
-fn find_intents(call: &Call<'_, 2>) -> Outcome {
-    let (mut reader, shards) = (Reader::new(call)?, call.handle.shards()?);
-    while let Some(request) = reader.peek() {
-        request.finds_intent(&shards[request.shard]);
-        reader.consume(&request);
-    }
     js::undefined(call.env)
 }
 
@@ -486,38 +469,6 @@ fn asks_for_lease(call: &Call<'_, 0>) -> Outcome {
     js::boolean(call.env, all_leased == Some(true))
 }
 
-/// Stores the intents of the writes that wait in a connection (rule F12), and returns whether there were any. The arguments
-/// are a parsed request and further input, and either may be empty.
-///
-/// A blocking command gets no intent here. If it finds nothing, it never reaches the log, and each read of its keys would
-/// wait until the intent lapses.
-fn announce_writes(call: &Call<'_, 2>) -> Outcome {
-    let shards = call.handle.shards()?;
-    if shards.iter().all(|shard| shard.machine.page().is_none()) {
-        return js::boolean(call.env, false);
-    }
-    let announce = |argv: Argv<'_>| {
-        let spec = (!argv.is_empty()).then(|| resolve(&argv, LOCAL).ok()).flatten();
-        let write = spec.filter(|spec| spec.write && !spec.has(Flag::Blocking));
-        match write.map(|spec| route(spec, &argv, shards.len())) {
-            Some(Ok(Route::One(shard))) => announce_intents(&shards[shard], argv),
-            _ => false,
-        }
-    };
-    let mut parsed = Requests::default();
-    parsed.read(call.env, call.args[0], "argv")?;
-    let mut has_any = announce(parsed.all_args().iter().copied().collect());
-    // SAFETY: the type matches. The array is private to this thread, and the call runs no JavaScript.
-    let mut rest =
-        unsafe { elements::<u8>(call.env, call.args[1], TypedarrayType::uint8_array) }.unwrap_or_default();
-    rest = &rest[..rest.len().min(BYTES_MAX)];
-    while let Ok(Progress::Done(argv, length)) = parse_request(rest) {
-        has_any |= announce(argv);
-        rest = &rest[length..];
-    }
-    js::boolean(call.env, has_any)
-}
-
 /// Records requests that the log has run. The last arguments are their number, their time and their errors.
 fn record_pipeline(call: &Call<'_, 6>) -> Outcome {
     let count = number(call.env, call.args[3], "count")? as usize;
@@ -549,9 +500,7 @@ pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result
     add_function(env, object, c"observeForScript", observe_for_script, handle)?;
     add_function(env, object, c"runPipeline", run_pipeline, handle)?;
     add_function(env, object, c"asksForLease", asks_for_lease, handle)?;
-    add_function(env, object, c"announceWrites", announce_writes, handle)?;
     add_function(env, object, c"measurePipeline", measure_pipeline, handle)?;
-    add_function(env, object, c"findIntents", find_intents, handle)?;
     add_function(env, object, c"encodePipeline", encode_pipeline, handle)?;
     add_function(env, object, c"recordPipeline", record_pipeline, handle)
 }

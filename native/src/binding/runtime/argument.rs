@@ -2,6 +2,7 @@
 
 use crate::binding::runtime::env::check;
 use crate::binding::runtime::failure::Failure;
+use crate::command::Args;
 use crate::heap;
 use crate::keyspace::{NO_MEMORY, STRING_BYTES_MAX, check_memory};
 use crate::status::Status;
@@ -284,6 +285,10 @@ pub fn each_element(
     name: &str,
     mut visit: impl FnMut(napi_value) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
+    (0..array_length(env, array, name)?).try_for_each(|at| visit(element(env, array, at)?))
+}
+
+fn array_length(env: napi_env, array: napi_value, name: &str) -> Result<u32, Failure> {
     let (mut is_array, mut len) = (false, 0);
     // SAFETY: `array` is a value of the running call.
     check(unsafe { sys::napi_is_array(env, array, &mut is_array) })?;
@@ -292,13 +297,13 @@ pub fn each_element(
     }
     // SAFETY: it is an array.
     check(unsafe { sys::napi_get_array_length(env, array, &mut len) })?;
-    for i in 0..len {
-        // SAFETY: as above.
-        visit(crate::binding::runtime::env::make(|out| unsafe {
-            sys::napi_get_element(env, array, i, out)
-        })?)?;
-    }
-    Ok(())
+    Ok(len)
+}
+
+#[inline]
+fn element(env: napi_env, array: napi_value, at: u32) -> Result<napi_value, Failure> {
+    // SAFETY: `array` is an array of the running call.
+    crate::binding::runtime::env::make(|out| unsafe { sys::napi_get_element(env, array, at, out) })
 }
 
 /// Requests read from JavaScript. All arguments are in a single buffer.
@@ -352,25 +357,26 @@ impl Requests {
         Ok(())
     }
 
-    /// Like [`Requests::read`] for the only request. `wanted` maps the first argument to the number of those to read. The
-    /// others are left empty.
-    pub fn read_start(
-        &mut self,
+    /// Reads the start of a request, and leaves its other arguments empty. `wanted` receives the arguments so far, and
+    /// returns how many it needs.
+    pub fn of_start(
         env: napi_env,
         args: napi_value,
-        wanted: fn(&[u8]) -> usize,
-    ) -> Result<(), Failure> {
-        let mut count = 1;
-        each_element(env, args, "argv", |arg| {
-            match self.ends.len() < count {
-                true => self.push(env, arg)?,
-                false => self.end_argument(),
+        wanted: fn(Args<'_>) -> usize,
+    ) -> Result<Requests, Failure> {
+        let (mut request, len) = (Requests::default(), array_length(env, args, "argv")? as usize);
+        loop {
+            let missing = request.ends.len()..wanted(&request.all_args()).min(len);
+            if missing.is_empty() {
+                break;
             }
-            if self.ends.len() == 1 {
-                count = wanted(&self.bytes);
+            for at in missing {
+                request.push(env, element(env, args, at as u32)?)?;
             }
-            Ok(())
-        })
+        }
+        heap::reserve(&mut request.ends, len);
+        request.ends.resize(len, request.bytes.len());
+        Ok(request)
     }
 
     /// Reads a request from the arguments of a call. These are its arguments, or a single array of them.
@@ -392,14 +398,9 @@ impl Requests {
 
     fn push(&mut self, env: napi_env, arg: napi_value) -> Result<(), Failure> {
         append(env, arg, &mut self.bytes, Accept::Any, "each argument")?;
-        self.end_argument();
-        Ok(())
-    }
-
-    #[inline]
-    fn end_argument(&mut self) {
         heap::reserve(&mut self.ends, 1);
         self.ends.push(self.bytes.len());
+        Ok(())
     }
 
     /// The arguments of all requests.
