@@ -18,6 +18,7 @@ import type { Milliseconds, Timers } from '../../src/raft/types.ts';
 import { encodeTime } from '../support/payloads.ts';
 import { ARCHIVE_DEFECTS } from './archive/breaks.ts';
 import { COMMIT_PAGE_DEFECTS } from './commit-page-breaks.ts';
+import { CONNECTION_DEFECTS } from './connections/breaks.ts';
 import { type Defect, receives, replace, replaceGetter, rules } from './defect.ts';
 import { EVENT_DEFECTS } from './events/breaks.ts';
 import { LIFECYCLE_DEFECTS } from './lifecycle-breaks.ts';
@@ -319,6 +320,7 @@ const defects = {
   ...PARTIAL_MODE_DEFECTS,
   ...EVENT_DEFECTS,
   ...TURN_DEFECTS,
+  ...CONNECTION_DEFECTS,
   ...LIST_DEFECTS,
   ...ARCHIVE_DEFECTS,
 } as const satisfies Readonly<Record<string, Defect>>;

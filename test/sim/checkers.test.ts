@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Elections } from './checkers/elections.ts';
 import { ListHistory, linearizable, type Push, type Read } from './checkers/lists.ts';
 import { Logs } from './checkers/logs.ts';
+import { type Call, ConnectionOrder } from './checkers/order.ts';
 
 const push = (start: number, end: number): Push => ({
   element: '',
@@ -96,5 +97,46 @@ describe('the checkers of a shard', () => {
     expect(() => logs.leads(3, 2, () => false)).toThrow('leader completeness');
     // A late winner of an earlier term is legal, and cannot commit.
     expect(() => logs.leads(3, 1, () => false)).not.toThrow();
+  });
+});
+
+describe('the checker of connections', () => {
+  const call = (list: string, length?: number, start = 0, end = 10): Call => ({
+    text: list,
+    list,
+    start,
+    ...(length !== undefined && { reply: { end, length } }),
+  });
+  /** The only write to a list. */
+  const write = (list: string, isAnswered = true) => ({
+    ...call(list, isAnswered ? 1 : undefined),
+    element: list,
+  });
+  const checking = (...connections: Call[][]) => {
+    const order = new ConnectionOrder();
+    for (const [name, calls] of connections.entries()) for (const one of calls) order.begin(`${name}`, one);
+    return () => order.check(new Map(['a', 'b'].map((list) => [list, [list]])));
+  };
+
+  it('accepts reads that see exactly the earlier writes', () => {
+    expect(checking([call('a', 0), write('a'), call('a', 1)])).not.toThrow();
+  });
+
+  it('finds a read that misses an earlier write, sees a later one, or is older than an earlier read', () => {
+    expect(checking([write('a'), call('a', 0)])).toThrow(/must follow/);
+    expect(checking([call('a', 1), write('a')])).toThrow(/must follow/);
+    expect(checking([write('a')], [call('a', 1), call('a', 0)])).toThrow(/must follow/);
+  });
+
+  it('lets a write with an unknown outcome take effect late, but not early', () => {
+    expect(checking([write('a', false), call('a', 0)])).not.toThrow();
+    expect(checking([call('a', 1), write('a', false)])).toThrow(/must follow/);
+  });
+
+  it('finds writes to two lists that other connections see in the wrong order', () => {
+    const writes = [write('a'), write('b')];
+    expect(checking(writes, [call('b', 1), call('a', 0)])).toThrow(/must follow/);
+    expect(checking(writes, [call('b', 1, 1, 2)], [call('a', 0, 3, 4)])).toThrow(/the later call/);
+    expect(checking(writes, [call('b', 1, 1, 3)], [call('a', 0, 2, 4)])).not.toThrow();
   });
 });

@@ -8,6 +8,9 @@ import type { Process } from './process.ts';
 import { generationIn, keyIn } from './recoveries.ts';
 import type { World } from './world.ts';
 
+/** What the checks of liveness need of a {@link Client} or a Redis client. */
+export type Caller = Pick<Client, 'waitsFor' | 'overdueCall' | 'waitedMs' | 'finished' | 'failure'>;
+
 /** A caller in one process, with several calls at a time. It ends with the process. */
 export class Client {
   readonly #world: World;

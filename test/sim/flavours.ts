@@ -1,5 +1,6 @@
 /** Every kind of schedule, and how often a search draws it. A seed and a flavour determine a schedule. */
 import { backups } from './archive/swarm.ts';
+import { withConnections } from './connections/swarm.ts';
 import * as events from './events/flavours.ts';
 import { harmlessFaults } from './harmless.ts';
 import * as lists from './lists/swarm.ts';
@@ -263,5 +264,6 @@ export function vary(drawn: Swarm, flavour: Flavour, seed: number): Swarm {
   if (!swarm.partialMode?.losesMajority && !swarm.lists && !swarm.hasTurns)
     swarm = core.withReaders(swarm, new Random(seed ^ 0x5bd1e995));
   swarm = withLoans(swarm, new Random(seed ^ 0x165667b1));
+  swarm = withConnections(swarm, new Random(seed ^ 0x510e527f));
   return seed % 3 === 0 ? swarm : core.withSmallMemory(swarm, new Random(seed ^ 0x2545f491));
 }

@@ -70,6 +70,7 @@ const total = {
   writes: 0,
   leaseReads: 0,
   pageReads: 0,
+  pipelined: 0,
   lentEntries: 0,
   laneEvents: 0,
   replaced: 0,
@@ -93,6 +94,7 @@ function add(report: Report): void {
   total.writes += report.writes;
   total.leaseReads += report.leaseReads;
   total.pageReads += report.pageReads;
+  total.pipelined += report.pipelined;
   total.lentEntries += report.lentEntries;
   total.laneEvents += report.laneEvents;
   total.rollCalls += report.rollCalls;
@@ -117,6 +119,7 @@ function status(): string {
     `${total.writes} acknowledged writes`,
     `${total.leaseReads} reads under a read lease`,
     `${total.pageReads} reads through a commit page`,
+    `${total.pipelined} pipelined commands`,
     `${total.lentEntries} entries applied during a loan`,
     `${total.laneEvents} lane events`,
     `${total.replaced} replaced peers`,

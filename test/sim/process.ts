@@ -77,6 +77,8 @@ export class Process {
   readonly threads: Pick<Process, 'after'> = {
     after: (ms, phase, work) => this.#schedule(ms, work, (step) => this.#enterThread(phase, step)),
   };
+  /** Runs when the process ends, before its state machines are closed. */
+  readonly cleanups = new DisposableStack();
   /** Set if `open()` has abandoned this attempt. */
   nextAttempt: OpenAttempt | undefined;
   readonly #linearizable: readonly NativeHandle<string>[];
@@ -377,6 +379,7 @@ export class Process {
     this.#platform.end();
     this.events?.wakeUps.end();
     this.blocking?.wakeUps.end();
+    this.cleanups.dispose();
     for (const handle of [...this.reads, ...this.#linearizable, ...this.plain]) handle.release();
     for (const { id } of this.machines) native.machineClose(id);
   }

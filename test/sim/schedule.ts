@@ -34,6 +34,8 @@ export interface Report {
   readonly leaseReads: number;
   /** Reads that were served through a commit page. */
   readonly pageReads: number;
+  /** Commands of Redis clients that have succeeded. */
+  readonly pipelined: number;
   /** Entries that were applied during a loan. */
   readonly lentEntries: number;
   /** How often a lane has woken a disk thread. */
@@ -191,6 +193,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     writes: world.writes,
     leaseReads: world.leaseReads,
     pageReads: world.pageReads,
+    pipelined: world.connections?.order.answered ?? 0,
     lentEntries: world.loans?.counts.applied ?? 0,
     laneEvents: world.loans?.counts.laneEvents ?? 0,
     replaced: world.replaced,
@@ -317,6 +320,8 @@ async function readList(world: World, peer: Peer | undefined, shard: number, key
 /** Reads all lists through the log and compares them with what the clients saw. */
 export async function checkLists(world: World, healthy: readonly Peer[]): Promise<void> {
   const [reader] = healthy;
+  const lists = new Map<string, string[]>();
+  world.connections?.disconnect();
   for (const [name, list] of world.lists) {
     const [shard = '', key = ''] = name.split('/');
     const peer = reader ?? world.leader(Number(shard));
@@ -334,5 +339,7 @@ export async function checkLists(world: World, healthy: readonly Peer[]): Promis
     if (suspend + suspendAll > 0 && codeOf(elements) === 'SESSION_EXPIRED') elements = await read();
     check(Array.isArray(elements), 'liveness', () => `${name} cannot be read: ${elements}`);
     list.check(elements.map(String));
+    lists.set(name, elements.map(String));
   }
+  world.connections?.order.check(lists);
 }

@@ -2,6 +2,7 @@ import type { FsyncMode } from '../../src/disk/log-content.ts';
 import { TIMERS } from '../../src/raft/limits.ts';
 import type { Limits, Timers } from '../../src/raft/types.ts';
 import type { ArchiveSwarm } from './archive/swarm.ts';
+import type { ConnectionSwarm } from './connections/swarm.ts';
 import type { Storage } from './life-cycles.ts';
 import type { ListSwarm } from './lists/swarm.ts';
 import type { LoanSwarm } from './loans.ts';
@@ -63,6 +64,8 @@ export interface Swarm {
   readonly buggify: number;
   /** If it is set, followers hold read leases. See `reader.ts`. */
   readonly readers?: Readers | undefined;
+  /** If it is set, each process has Redis clients that pipeline their requests. See `connections/`. */
+  readonly connections?: ConnectionSwarm;
   /** If it is set, each process starts with one of two releases. See `releases.ts`. */
   readonly rollbackWindowMs?: number;
   /** If it is set, the only trouble is that each round trip takes at least this time. See `slow-network.ts`. */

@@ -26,8 +26,9 @@ import { ListHistory } from './checkers/lists.ts';
 import { Logs } from './checkers/logs.ts';
 import { NewestState } from './checkers/states.ts';
 import { check, Violation } from './checkers/violation.ts';
-import { Client } from './client.ts';
+import { type Caller, Client } from './client.ts';
 import { Pages } from './commit-pages.ts';
+import { Connections } from './connections/connections.ts';
 import { Messages } from './events/messages.ts';
 import { drawSwarm, type Flavour, flavourOf, vary } from './flavours.ts';
 import { Deployment } from './lists/deployment.ts';
@@ -89,12 +90,13 @@ export class World {
   readonly sharing: Sharing | undefined;
   readonly pages: Pages | undefined;
   readonly loans: Loans | undefined;
+  readonly connections: Connections | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
   /** The hosts of the second application. */
   readonly neighbours: Peer[] = [];
   /** Of all processes, also of those that have ended. */
-  readonly clients: Client[] = [];
+  readonly clients: Caller[] = [];
   readonly network: Network;
   readonly dir: string;
   readonly #trace: ((line: string) => void) | undefined;
@@ -156,6 +158,7 @@ export class World {
     this.sharing = this.swarm.sharing && new Sharing(this, this.swarm.sharing);
     this.pages = this.swarm.sharing?.pages && new Pages(this, this.swarm.sharing.pages);
     this.loans = this.swarm.loans && new Loans(this, this.swarm.loans, seed);
+    this.connections = this.swarm.connections && new Connections(this, this.swarm.connections, seed);
     this.scheduler.onIdle = () => this.loans?.poll();
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
@@ -255,6 +258,7 @@ export class World {
       client.start();
     }
     if (this.swarm.readers !== undefined) new Reader(this, process, this.swarm.readers).start();
+    this.connections?.start(process);
   }
 
   /** A process without data starts, with a new name or with that of a peer that has lost its data (rule C4). */

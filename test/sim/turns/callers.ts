@@ -1,19 +1,21 @@
 /** The blocked clients of a simulated process. They run the production code, in virtual time. */
 
 import { requestOf } from '../../../src/commands/client-api.ts';
-import type { Request } from '../../../src/commands/executor.ts';
 import { valueRunner } from '../../../src/commands/executor.ts';
 import { type Argument, native, type ReplyValue } from '../../../src/native/addon.ts';
 import { BlockedClients } from '../../../src/requests/blocking/blocked-clients.ts';
-import { decodeText } from '../../../src/requests/reply-format.ts';
+import { MethodExecutor } from '../../../src/requests/method-executor.ts';
+import { requestPathOf } from '../connections/request-path.ts';
 import { VirtualWakeUps } from '../events/wake-ups.ts';
 import type { Process } from '../process.ts';
 
-/** Sends requests to shard 0, as `ReplicatedExecutor` does. */
+/** Sends requests as the methods of a store do. */
 export class BlockingCallers {
   readonly wakeUps: VirtualWakeUps;
   readonly #process: Process;
   readonly #blockedClients: BlockedClients;
+  /** Created by the first call, because the process has no shard clients yet when it creates its callers. */
+  #executor: MethodExecutor | undefined;
 
   constructor(process: Process) {
     const { clock } = process;
@@ -27,15 +29,9 @@ export class BlockingCallers {
 
   /** Runs a command, which may block. */
   call(argv: readonly Argument[], signal?: AbortSignal): Promise<ReplyValue> {
-    const runner = valueRunner(this.#process.reads[0], false, (request) => this.#send(request));
+    this.#executor ??= new MethodExecutor(requestPathOf(this.#process, this.#blockedClients), false);
+    const executor = this.#executor;
+    const runner = valueRunner(executor.reads, false, (request) => executor.execute(request));
     return this.#blockedClients.wait(requestOf(argv), runner, { signal });
-  }
-
-  #send(request: Request): Promise<ReplyValue> {
-    const [client] = this.#process.clients;
-    if (client === undefined) throw new RangeError('there is no shard 0');
-    const reply = client.request(request.argv, decodeText, request.attempt);
-    this.#blockedClients.follow([request]);
-    return reply;
   }
 }
