@@ -75,7 +75,7 @@ export const CONNECTION_DEFECTS = {
   'memory-read-behind-write': {
     text: 'O1: a read uses memory while a write of its connection is pending',
     symptom: OUT_OF_ORDER,
-    install: loggedReads(({ barrier }) => ({ triesMemory: barrier === undefined })),
+    install: loggedReads(({ skipsMemory }) => ({ triesMemory: !skipsMemory })),
     swarm: PEERS,
   },
   'barrier-behind-write': {
