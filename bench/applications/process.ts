@@ -4,7 +4,9 @@ import { serve } from '../../test/support/script.ts';
 import { LoopWatch, longestDelayMs } from '../harness/loop-watch.ts';
 import type { Client, Connection } from '../systems/clients/client.ts';
 import { connect } from '../systems/clients/connect.ts';
+import type { Address } from '../systems/contender.ts';
 import type { Application, Instance, Listener, Place, Tally } from './application.ts';
+import { type FeatureLoad, Features } from './features/runner.ts';
 import { APPLICATIONS, type ApplicationName } from './index.ts';
 import { clockMs, type Load, runLoad } from './load.ts';
 import { Probe } from './probe.ts';
@@ -16,7 +18,13 @@ const READS_AT_A_TIME = 100;
 /** Keeps arrival times independent of the application's random choices, whose seeds start at 1. */
 const ARRIVAL_SEED = 1_000;
 
-const state: { client?: Client; probe?: Probe; slowOperations?: SlowOperations; loopWatch?: LoopWatch } = {};
+const state: {
+  client?: Client;
+  probe?: Probe;
+  features?: Features;
+  slowOperations?: SlowOperations;
+  loopWatch?: LoopWatch;
+} = {};
 const running = new Map<ApplicationName, { instance: Instance; arrivals: SeededRandom }>();
 
 function need<Part extends keyof typeof state>(part: Part): NonNullable<(typeof state)[Part]> {
@@ -78,6 +86,11 @@ const functions = {
   check: async (name: ApplicationName, total: Tally) => applicationOf(name).check?.(need('client'), total),
 
   fillAndEmptyQueue: (jobs: number) => fillAndEmpty(need('client'), jobs),
+
+  async startFeatures(port: Address): Promise<void> {
+    state.features = await Features.start(need('client'), port);
+  },
+  measureFeature: (load: FeatureLoad) => need('features').measure(load),
 
   prepareSlowOperations: (keys: number) => SlowOperations.prepare(need('client'), keys),
   async startSlowOperations(api: Api, keys: number): Promise<Listener> {

@@ -96,8 +96,10 @@ export function singleHoldfast(persistence: Exclude<Persistence, 'memory'>): Con
       persistence,
     }),
     async start(site) {
-      const options = diskOptions(site, persistence);
-      return { ...(await configure(site, 'memory', {})), connection: () => ({ kind: 'holdfast', options }) };
+      const address = await site.newAddress(site.names[0] ?? '');
+      const options = { ...diskOptions(site, persistence), ...(site.needs.port && { resp: address }) };
+      const connection = () => ({ kind: 'holdfast', options }) as const;
+      return { ...(await configure(site, 'memory', {})), connection, address: () => address };
     },
   };
 }

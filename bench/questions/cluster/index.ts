@@ -5,6 +5,7 @@ import { availability } from './availability.ts';
 import { backup } from './backup.ts';
 import { cpuQuestions } from './cpu.ts';
 import { directoryQuestions } from './directory.ts';
+import { features } from './features.ts';
 import { ioredisQuestions } from './ioredis.ts';
 import { peers } from './peers.ts';
 import { writesBesideReaders } from './reads-and-writes.ts';
@@ -30,6 +31,7 @@ export const clusterQuestions: readonly Question[] = [
   shardedWrites,
   writesBesideReaders,
   stalls,
+  features,
   port,
   peers,
   ...directoryQuestions,
