@@ -57,9 +57,12 @@ test.each([1, 2, 3, 4, 5])('finds replies in random pieces, seed %i', (seed) => 
   expect(split(cut(bytes, () => 1 + random.below(random.once(3) ? 50_000 : 20)))).toEqual(replies);
 });
 
-test.each(['HTTP/1.1 400\r\n', '$x\r\n', '*1.5\r\n', '!3\r\n'])('refuses %j', (text) => {
-  expect(() => split([Buffer.from(text)])).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
-});
+test.each(['HTTP/1.1 400\r\n', '$x\r\n', '*1.5\r\n', '*1:\r\n', '$9007199254740993\r\n', '!3\r\n'])(
+  'refuses %j',
+  (text) => {
+    expect(() => split([Buffer.from(text)])).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
+  },
+);
 
 test.each([
   ['a line without an end', `+${'x'.repeat(100)}`, 'a line is too long'],

@@ -4,6 +4,7 @@ import { tagged } from '../../base/error-tags.ts';
 import { protocolError } from '../../base/errors.ts';
 
 const CARRIAGE_RETURN = 0x0d;
+const ZERO = 0x30;
 const LINE_END_BYTES = 2;
 /** Types without further content after their line: `+ - : , # _`, and `(` for the id of a wait. */
 const LINES: ReadonlySet<number> = new Set(Buffer.from('+-:,#_('));
@@ -29,6 +30,17 @@ export interface ReplyLimits {
 }
 
 const ANY_SIZE: ReplyLimits = { lineBytesMax: Infinity, replyBytesMax: Infinity };
+
+/** Parses the length in a header. A string for each header would cost more than the client's own parsing of the reply. */
+function lengthAt(bytes: Buffer, start: number, end: number): number {
+  let length = 0;
+  for (let at = start; at < end; at++) {
+    const digit = (bytes[at] as number) - ZERO;
+    if (digit < 0 || digit > 9) return Number(bytes.toString('latin1', start, end));
+    length = 10 * length + digit;
+  }
+  return length;
+}
 
 /** Collects the pieces that a connection receives, and returns each reply when it is complete. */
 export class ReplySplitter {
@@ -118,7 +130,7 @@ export class ReplySplitter {
     if (LINES.has(kind)) {
       this.#next = content;
     } else {
-      const length = Number(this.#buffer.toString('latin1', this.#next + 1, lineEnd));
+      const length = lengthAt(this.#buffer, this.#next + 1, lineEnd);
       const items = ITEMS.get(kind);
       if (!Number.isSafeInteger(length) || (!BULKS.has(kind) && items === undefined))
         throw protocolError(`invalid reply: type ${kind}`);
