@@ -68,9 +68,24 @@ export function checkSchema(schema: StandardSchema<unknown, unknown> | undefined
 
 /** Returns the JSON text of `value`. Throws a `TypeError` if JSON cannot express the value. */
 export function textOf(value: unknown): string {
-  const text: string | undefined = JSON.stringify(value, refuseLosses);
+  const text: string | undefined = JSON.stringify(value, isPlain(value) ? undefined : refuseLosses);
   if (text === undefined) throw new TypeError(`JSON has no ${typeof value}; use null for a missing value`);
   return text;
+}
+
+/**
+ * Whether {@link refuseLosses} would find nothing, and no `toJSON` has to run to tell. Any replacer makes `JSON.stringify`
+ * several times slower. `levels` ends the search in a circular value.
+ */
+function isPlain(value: unknown, levels = 32): boolean {
+  if (typeof value === 'number') return Number.isFinite(value);
+  if (typeof value === 'function' || typeof value === 'bigint') return false;
+  if (typeof value !== 'object' || value === null) return true;
+  if (levels === 0 || 'toJSON' in value) return false;
+  if (Array.isArray(value)) return value.every((item) => isPlain(item, levels - 1));
+  if (Object.prototype.toString.call(value) !== '[object Object]') return false;
+  for (const name in value) if (!isPlain(value[name as keyof object], levels - 1)) return false;
+  return true;
 }
 
 /**

@@ -112,6 +112,9 @@ test('a write with a synchronous schema keeps its order with later commands', as
   expect(await store.exists('k')).toBe(0);
 });
 
+const circular: unknown[] = [];
+circular.push(circular, circular);
+
 test.each<[string, () => unknown]>([
   ['JSON has no undefined', () => store.json().set('k', undefined)],
   ['[object Map] in the property "a"', () => store.json().set('k', { a: new Map([[1, 2]]) })],
@@ -122,6 +125,10 @@ test.each<[string, () => unknown]>([
   ['only one of', () => store.json().getOrCompute('k', () => 1, { ex: 1, px: 1 })],
   ['[object Promise]', () => store.json().set('k', Promise.resolve(1))],
   ['NaN', () => store.json().set('k', [Number.NaN])],
+  ['Infinity in the property "b"', () => store.json().set('k', [{ a: [{ b: 1 / 0 }] }])],
+  ['[object Set] in the property "a"', () => store.json().set('k', { a: { toJSON: () => new Set() } })],
+  ['[object Uint16Array]', () => store.json().set('k', { a: new Uint16Array(1) })],
+  ['circular', () => store.json().set('k', circular)],
   ['BigInt', () => store.json().set('k', 1n)],
   ["unknown option 'nx'", () => store.json().set('k', 1, { nx: true } as never)],
   ['key must be', () => store.json().get(1 as never)],
