@@ -52,7 +52,7 @@ function parse(): { names: string[]; flags: Flags } {
     )
     .option(
       '--only <text>',
-      'in cluster questions, run only the turns whose names contain this text; repeat it to add more turns; QUESTION:TEXT limits only that question',
+      'in cluster questions, run only the turns (in "features", the cases) whose names contain this text; repeat it to add more turns; QUESTION:TEXT limits only that question',
       (text, earlier: string[] = []) => [...earlier, text],
     )
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE))
