@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause, setTimeout as sleep } from 'node:timers/promises';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { StoreStatus } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import type { ReadCounts } from '../../../src/native/addon.ts';
@@ -331,7 +331,7 @@ describe.runIf(has('Linux'))('a write intent', () => {
       const beganMs = performance.now();
       await writer.ask('beginInLongTurn', 'login', endFile, 'SET', key, 'user');
       const replies = reader.ask<unknown[]>('inOneTurn', ...requestsFor(key));
-      await sleep(INTENT_MS / 2.5);
+      await pause(INTENT_MS / 2.5);
       writeFileSync(endFile, '');
       const session = (await replies)[at];
       if (performance.now() - beganMs < INTENT_MS) expect(session).toBe('user');

@@ -26,6 +26,7 @@ fn with_advice(status: Status) -> Status {
 fn routed_arguments(start: Args<'_>) -> usize {
     let Some(name) = start.first() else { return 1 };
     match find(name, LOCAL).map(|spec| spec.keys) {
+        Some(Keys::None | Keys::All) => 1,
         Some(Keys::Range { last: last @ 0.., .. }) => last as usize + 1,
         Some(Keys::Counted { at }) => {
             let count = start
