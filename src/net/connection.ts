@@ -167,21 +167,33 @@ export class Connection {
   }
 
   #receiveInPlace(bytes: Buffer, length: number): number {
-    const taken = this.#decoder.isBetweenFrames ? this.#take(bytes, 0, length) : 0;
-    if (taken > 0) this.#receivedAt = performance.now();
-    this.bytesReceived += taken;
-    return taken;
+    if (this.#closed) return length;
+    const start = this.#decoder.isBetweenFrames ? 0 : this.#continueFrame(bytes.subarray(0, length));
+    const end = start < length ? this.#take(bytes, start, length) : start;
+    if (end > 0) this.#receivedAt = performance.now();
+    this.bytesReceived += end;
+    return end;
+  }
+
+  #continueFrame(chunk: Buffer): number {
+    return this.#decode(() => this.#decoder.continueFrame(chunk, this.#deliver, this.#take)) ?? chunk.length;
   }
 
   #receive(chunk: Buffer): void {
     if (this.#closed) return;
     this.#receivedAt = performance.now();
     this.bytesReceived += chunk.length;
+    this.#decode(() => this.#decoder.push(chunk, this.#deliver, this.#take));
+  }
+
+  /** Ends the connection if `work` finds malformed data. */
+  #decode<T>(work: () => T): T | undefined {
     try {
-      this.#decoder.push(chunk, this.#deliver, this.#take);
+      return work();
     } catch (error) {
       if (!isProtocolError(error)) throw error;
       this.#end(protocolError(error.message, this.label));
+      return undefined;
     }
   }
 

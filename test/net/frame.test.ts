@@ -60,6 +60,22 @@ describe('frames', () => {
     }
   });
 
+  it('stay whole after later frames, although the chunks share one buffer', () => {
+    const bodies = [300_000, 9, 2_000_000, 70_000, 300_000].map((bytes, at) => Buffer.alloc(bytes, at + 1));
+    const decoder = new FrameDecoder(4_000_000);
+    const received: Buffer[] = [];
+    const shared = Buffer.alloc(16_384);
+    for (const body of bodies) {
+      const frame = encodeFrame(FrameKind.ping, 0, body);
+      decoder.push(frame.subarray(0, 3), () => {});
+      for (let at = 3; at < frame.length;) {
+        const chunk = shared.subarray(0, frame.copy(shared, 0, at));
+        at += decoder.continueFrame(chunk, (one) => received.push(one.body));
+      }
+    }
+    expect(received.map((body, at) => body.equals(bodies[at] as Buffer))).toEqual(bodies.map(() => true));
+  });
+
   it('are views of the chunk they lie in', () => {
     const [frame] = [encodeFrame(FrameKind.ping, 0, Buffer.from('abc'))];
     const decoder = new FrameDecoder(limits.frameBytesMax);

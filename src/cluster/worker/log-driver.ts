@@ -21,7 +21,7 @@ const BUSY_MS = 5;
 /** How long {@link LogDriver.afterRequests} waits if the logs stay busy, as during a replay. */
 const WAITING_MS_MAX = 50;
 /** Scratch buffer for one peer's outgoing frames, until they are written to the socket or copied. */
-const FRAMES = Buffer.allocUnsafeSlow(64 * 1024);
+const FRAMES = Buffer.allocUnsafeSlow(1024 * 1024);
 
 /** Dependencies of a {@link LogDriver}. */
 export interface LogDriverDeps extends LoanDeps {

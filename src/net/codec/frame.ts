@@ -162,7 +162,7 @@ export function splitFrames(bytes: Buffer): Buffer[] {
   return frames;
 }
 
-/** Handles encoded frames from `start` on, and returns the position of the first one that it leaves to the decoder. */
+/** Handles encoded frames from `start` on, and returns the position of the first one that it leaves to the decoder. Must not keep `bytes`. */
 export type FrameTaker = (bytes: Buffer, start: number, end: number) => number;
 
 /** Returns the shard number of the encoded frame that starts at `start`. */
@@ -170,16 +170,20 @@ export function shardOfFrame(bytes: Uint8Array, start = 0): number {
   return wordAt(bytes, start + SHARD_OFFSET) & 0xffff;
 }
 
+/** A decoder keeps up to this much memory for its next incomplete frame. The log's frames are smaller (rule X6). */
+const KEPT_BYTES_MAX = 512 * 1024;
+const NO_BYTES = Buffer.alloc(0);
+
 /**
- * Splits a stream of bytes into frames. A frame within one chunk is returned as a view of the chunk, other
- * frames are copied once. Memory is allocated only for received bytes, never for the length that a frame
- * announces.
+ * Splits a stream of bytes into frames. A frame within one chunk is returned as a view of the chunk, and other frames
+ * are copied. Memory is allocated only for received bytes, never for the length that a frame announces.
  */
 export class FrameDecoder {
   #frameBytesMax: number;
-  #chunks: Buffer[] = [];
+  /** Begins with the incomplete frame. It is reused, because a stream of large Buffers makes V8 collect the whole heap again and again. */
+  #pending: Buffer = NO_BYTES;
   #pendingBytes = 0;
-  /** Size of the frame in `#chunks`, or of a header while its own header is incomplete. */
+  /** Size of the incomplete frame, or of a header while its own header is incomplete. */
   #neededBytes = frameHeaderBytes;
 
   constructor(frameBytesMax: number) {
@@ -202,16 +206,15 @@ export class FrameDecoder {
    * @throws HoldfastError `PROTOCOL` if the stream is malformed. The decoder must not be used again.
    */
   push(chunk: Buffer, onFrame: (frame: Frame) => void, take?: FrameTaker): void {
-    let at = this.#pendingBytes === 0 ? 0 : this.#continue(chunk, onFrame, take);
+    let at = this.#pendingBytes === 0 ? 0 : this.continueFrame(chunk, onFrame, take);
     while (at < chunk.length) {
       at = take?.(chunk, at, chunk.length) ?? at;
       if (at === chunk.length) return;
       const left = chunk.length - at;
       const needed = this.#bytesNeededAt(chunk, at);
       if (left < needed) {
-        this.#chunks = [chunk.subarray(at)];
-        this.#pendingBytes = left;
         this.#neededBytes = needed;
+        this.#append(chunk, at);
         return;
       }
       onFrame(this.#open(chunk, at, at + needed));
@@ -219,24 +222,39 @@ export class FrameDecoder {
     }
   }
 
-  /** Continues the frame that an earlier chunk has begun. Returns the number of bytes of `chunk` that belong to it. */
-  #continue(chunk: Buffer, onFrame: (frame: Frame) => void, take: FrameTaker | undefined): number {
-    const available = this.#pendingBytes + chunk.length;
-    this.#chunks.push(chunk);
+  /**
+   * Like {@link push}, but only for the frame that an earlier chunk has begun. Returns the number of bytes of `chunk` that
+   * belong to it, and keeps no reference to `chunk`.
+   */
+  continueFrame(chunk: Buffer, onFrame: (frame: Frame) => void, take?: FrameTaker): number {
+    let at = 0;
     if (this.#pendingBytes < frameHeaderBytes) {
-      const header = Buffer.concat(this.#chunks, Math.min(available, frameHeaderBytes));
-      this.#neededBytes = this.#bytesNeededAt(header, 0);
+      at = this.#append(chunk, 0);
+      this.#neededBytes = this.#bytesNeededAt(this.#pending.subarray(0, this.#pendingBytes), 0);
     }
-    if (available < this.#neededBytes) {
-      this.#pendingBytes = available;
-      return chunk.length;
-    }
-    const bytes = Buffer.concat(this.#chunks, this.#neededBytes);
-    const taken = bytes.length - this.#pendingBytes;
-    this.#chunks = [];
+    at = this.#append(chunk, at);
+    if (this.#pendingBytes < this.#neededBytes) return at;
+    const bytes = this.#pending.subarray(0, this.#pendingBytes);
+    const isKept = this.#pending.length <= KEPT_BYTES_MAX;
+    if (!isKept) this.#pending = NO_BYTES;
     this.#pendingBytes = 0;
-    if (take?.(bytes, 0, bytes.length) !== bytes.length) onFrame(this.#open(bytes, 0, bytes.length));
-    return taken;
+    if (take?.(bytes, 0, bytes.length) !== bytes.length)
+      onFrame(this.#open(isKept ? Buffer.from(bytes) : bytes, 0, bytes.length));
+    return at;
+  }
+
+  /** Copies the bytes from `start` on that the incomplete frame needs, and returns the position after them. */
+  #append(chunk: Buffer, start: number): number {
+    const end = Math.min(chunk.length, start + this.#neededBytes - this.#pendingBytes);
+    const bytes = this.#pendingBytes + end - start;
+    if (bytes > this.#pending.length) {
+      const sizeMax = Math.max(this.#neededBytes, KEPT_BYTES_MAX);
+      const grown = Buffer.allocUnsafeSlow(Math.min(2 * bytes, sizeMax));
+      this.#pending.copy(grown, 0, 0, this.#pendingBytes);
+      this.#pending = grown;
+    }
+    this.#pendingBytes += chunk.copy(this.#pending, this.#pendingBytes, start, end);
+    return end;
   }
 
   /** Returns the size of the frame that starts at `at`, or of a header while `bytes` has only a part of the header. */
