@@ -16,7 +16,7 @@ function map(flat: readonly ReplyValue[]): ReplyMap {
   return made;
 }
 
-/** A function for each kind of aggregate. `pairs`, `map` and `set` receive a flat array. */
+/** A function for each kind of aggregate, and one for long strings. `pairs`, `map` and `set` receive a flat array. */
 export const makers = {
   array: (...items: ReplyValue[]): ReplyValue[] => items,
   extend: (array: ReplyValue[], ...items: ReplyValue[]): void => {
@@ -25,6 +25,7 @@ export const makers = {
   pairs,
   map,
   set: (items: readonly ReplyValue[]): Set<ReplyValue> => new Set(items),
+  text: (utf8: Buffer): string => utf8.toString(),
 };
 
 export type Makers = typeof makers;

@@ -177,3 +177,14 @@ test.each([1, 12, 13])(
     expect(new Set(kept)).toEqual(new Set([members.at(-1)]));
   },
 );
+
+test.each([10, 5_000])('invalid UTF-8 in a string of %i parts becomes replacement characters', (parts) => {
+  using keyspace = new Keyspace();
+  const part = Buffer.concat([
+    Buffer.from('\ufeffé大😀'),
+    Buffer.from([0xff, 0xe5, 0xa4, 0x41, 0xed, 0xa0, 0x80]),
+  ]);
+  keyspace.set('text', Buffer.concat(new Array(parts).fill(part)));
+  const text = '\ufeffé大😀\ufffd\ufffdA\ufffd\ufffd\ufffd'.repeat(parts);
+  expect([keyspace.get('text'), keyspace.call('GET', 'text')]).toEqual([text, text]);
+});

@@ -23,10 +23,12 @@ pub enum Maker {
     Map,
     /// A Set, from an array.
     Set,
+    /// A string, from a Buffer with UTF-8.
+    Text,
 }
 
 /// The makers by name, in the order of [`Maker`].
-const MAKERS: [&CStr; 5] = [c"array", c"extend", c"pairs", c"map", c"set"];
+const MAKERS: [&CStr; 6] = [c"array", c"extend", c"pairs", c"map", c"set", c"text"];
 
 /// The classes and functions that the package has registered.
 #[derive(Clone, Copy)]

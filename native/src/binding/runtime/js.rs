@@ -8,6 +8,7 @@ use crate::keyspace::NO_MEMORY;
 use crate::reply::Reply;
 use napi_sys::{self as sys, napi_env, napi_value};
 use std::ffi::CStr;
+use std::ops::Range;
 use std::ptr;
 
 /// `undefined`.
@@ -61,11 +62,21 @@ pub fn bulk(env: napi_env, bytes: &[u8], ascii: bool, as_buffer: bool) -> Outcom
     let string = if ascii {
         // SAFETY: as above.
         make(|out| unsafe { sys::napi_create_string_latin1(env, start.cast(), len as isize, out) })
+    } else if DECODED_BY_NODE.contains(&len) {
+        decoded_by_node(env, bytes)
     } else {
         // SAFETY: as above; what is not UTF-8 becomes replacement characters.
         make(|out| unsafe { sys::napi_create_string_utf8(env, start.cast(), len as isize, out) })
     };
     string.map_err(|failure| no_string(env, bytes, failure))
+}
+
+/// Node.js decodes UTF-8 several times as fast as Node-API. For these sizes, that is worth a call and a temporary copy.
+const DECODED_BY_NODE: Range<usize> = 2 << 10..16 << 20;
+
+#[inline(never)]
+fn decoded_by_node(env: napi_env, bytes: &[u8]) -> Outcome {
+    call_maker(env, Maker::Text, &[bulk(env, bytes, false, true)?])
 }
 
 /// Replies of at least this size need a check of the free memory.
