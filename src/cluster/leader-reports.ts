@@ -35,6 +35,11 @@ export class LeaderReports {
     return this.#clock.now() - (this.#reports.get(shard)?.atMs ?? this.#startedAtMs) > SILENT_MS;
   }
 
+  /** Whether this process has run for so little time that it may not have heard of every running process. */
+  get isStarting(): boolean {
+    return this.#clock.now() - this.#startedAtMs <= SILENT_MS;
+  }
+
   /** Discards the old cluster's reports after a recovery, because their terms may be higher than the new ones. */
   clear(): void {
     this.#reports.clear();

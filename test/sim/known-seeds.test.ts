@@ -44,6 +44,11 @@ describe('simulated clusters', UNTIMED, () => {
     expect(handOvers).toBeGreaterThan(0);
   });
 
+  it('wait in open() for a move whose target the new process has yet to connect to (C13)', async () => {
+    const report = await runSchedule(708_012, { flavour: 'movesDuringRollout' });
+    expect(report.failure).toBeUndefined();
+  });
+
   it('are drawn from every flavour by default', () => {
     const drawn = Array.from({ length: 3_000 }, (_, seed) => flavourOf(seed));
     expect(new Set(drawn)).toEqual(new Set(FLAVOUR_NAMES));

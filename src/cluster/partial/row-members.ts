@@ -93,8 +93,7 @@ export function countsPredecessor(
   if (revisionOf(decided) === 0 || rowOf(decided, shard).includes(self.name)) return false;
   if (report === undefined) return true;
   const isListed = report.copies?.includes(self.name) === true && !report.voters.includes(self.id);
-  // A process that has just started may not be connected to the member that the shard is moving to. That member also
-  // counts as running if the leader reports copying the shard to it.
+  // The leader may reach a target that this process does not.
   const takesPart = ({ id }: Member) => isRunning(id) || report.copying?.some((one) => one.id === id);
   const targets = membersOfRow(decided, shard).filter(({ id }) => !report.voters.includes(id));
   return isListed && targets.every(takesPart);

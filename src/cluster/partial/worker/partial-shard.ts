@@ -408,7 +408,9 @@ export class PartialModeShard extends ShardHooks {
     const mayBeSuccessor = !restarted && report !== undefined && !reports.isSilent(shard);
     if (mayBeSuccessor && replacesLostVote(network.members, report)) return true;
     const process = { id: self, name: settings.self.name };
-    return countsPredecessor(network.members, shard, process, report, (id) => network.isUp(id));
+    // A new process can catch up in shard 0 before it has connected to the move's target, and before the copying begins.
+    const mayBeRunning = (id: MemberId) => network.isUp(id) || reports.isStarting;
+    return countsPredecessor(network.members, shard, process, report, mayBeRunning);
   }
 
   /** Whether this process and those to which it is connected are a quorum. */
