@@ -81,10 +81,12 @@ function isPlain(value: unknown, levels = 32): boolean {
   if (typeof value === 'number') return Number.isFinite(value);
   if (typeof value === 'function' || typeof value === 'bigint') return false;
   if (typeof value !== 'object' || value === null) return true;
-  if (levels === 0 || 'toJSON' in value) return false;
-  if (Array.isArray(value)) return value.every((item) => isPlain(item, levels - 1));
+  if (levels === 0 || (value as { toJSON?: unknown }).toJSON !== undefined) return false;
+  if (Array.isArray(value)) return Array.prototype.every.call(value, (item) => isPlain(item, levels - 1));
   if (Object.prototype.toString.call(value) !== '[object Object]') return false;
-  for (const name in value) if (!isPlain(value[name as keyof object], levels - 1)) return false;
+  // `JSON.stringify` never runs an inherited getter, which could throw or change the object.
+  for (const name in value)
+    if (Object.hasOwn(value, name) && !isPlain(value[name as keyof object], levels - 1)) return false;
   return true;
 }
 

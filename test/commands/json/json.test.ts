@@ -112,6 +112,16 @@ test('a write with a synchronous schema keeps its order with later commands', as
   expect(await store.exists('k')).toBe(0);
 });
 
+test('a write does not run inherited getters', async () => {
+  const model = {
+    get owner(): never {
+      throw new Error('the relation is not loaded');
+    },
+  };
+  await store.json().set('k', Object.assign(Object.create(model), { id: 1 }));
+  expect(await store.get('k')).toBe('{"id":1}');
+});
+
 const circular: unknown[] = [];
 circular.push(circular, circular);
 
