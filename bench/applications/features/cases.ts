@@ -103,17 +103,18 @@ const jsonRead = (result: number, key: string): Case => ({
   redis: async ({ call }) => JSON.parse(String(await call(['get', key]))),
 });
 
+/** The keys must outlive the run, because the cases for feeds take an expiry for a wrong result. */
 const jsonWrite = (value: unknown): Case =>
   calls(
     1,
     (key) => [
-      ['set', key, JSON.stringify(value), 'ex', '60'],
+      ['set', key, JSON.stringify(value), 'ex', '3600'],
       ['exists', key],
     ],
     (store, key) =>
       store
         .json()
-        .set(key, value, { ex: 60 })
+        .set(key, value, { ex: 3_600 })
         .then(() => store.exists(key)),
   );
 

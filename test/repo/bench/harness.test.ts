@@ -214,6 +214,12 @@ test.runIf(IS_LONG)('--builds runs the code of the other checkout, and only in i
   expect(run.files()).toEqual([]);
 });
 
+test.runIf(IS_LONG)('every case of `features` passes its check', { timeout: 300_000 }, async () => {
+  const run = start(SUITE, '--tiny', 'features');
+  expect(await run.code, run.output.stdout).toBe(0);
+  expect(run.result().answers[0]?.figures).toHaveLength(2);
+});
+
 test.runIf(IS_LONG)('the Express server passes its checks on each system', async () => {
   const run = start(SUITE, '--tiny', 'app-express');
   expect(await run.code, run.output.stdout).toBe(0);
