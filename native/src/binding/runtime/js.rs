@@ -62,7 +62,8 @@ pub fn bulk(env: napi_env, bytes: &[u8], ascii: bool, as_buffer: bool) -> Outcom
     let string = if ascii {
         // SAFETY: as above.
         make(|out| unsafe { sys::napi_create_string_latin1(env, start.cast(), len as isize, out) })
-    } else if DECODED_BY_NODE.contains(&len) {
+    } else if DECODED_BY_NODE.contains(&len) && !bytes[..len - len / 8].is_ascii() {
+        // Node-API is the faster one for the ASCII with which a string begins.
         decoded_by_node(env, bytes)
     } else {
         // SAFETY: as above; what is not UTF-8 becomes replacement characters.
@@ -76,7 +77,17 @@ const DECODED_BY_NODE: Range<usize> = 2 << 10..16 << 20;
 
 #[inline(never)]
 fn decoded_by_node(env: napi_env, bytes: &[u8]) -> Outcome {
-    call_maker(env, Maker::Text, &[bulk(env, bytes, false, true)?])
+    // Without its own scope, each copy would stay in memory until the whole reply is complete.
+    let mut scope = ptr::null_mut();
+    // SAFETY: see `undefined`.
+    check(unsafe { sys::napi_open_escapable_handle_scope(env, &mut scope) })?;
+    let text = bulk(env, bytes, false, true)
+        .and_then(|copy| call_maker(env, Maker::Text, &[copy]))
+        // SAFETY: a value of the open scope, and the only one that leaves it.
+        .and_then(|text| make(|out| unsafe { sys::napi_escape_handle(env, scope, text, out) }));
+    // SAFETY: the innermost scope. None of its handles is used afterwards.
+    check(unsafe { sys::napi_close_escapable_handle_scope(env, scope) })?;
+    text
 }
 
 /// Replies of at least this size need a check of the free memory.
