@@ -2,7 +2,6 @@
 import { writeSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
-import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.ts';
 import { limitMemory, outcome } from './limited-memory.mjs';
 
 const SLACK_KB = 900_000;
@@ -15,6 +14,7 @@ const value = 'v'.repeat(1000);
 limitMemory(SLACK_KB);
 const { Keyspace } = await import('holdfast');
 const { native } = await import('../../../dist/native/addon.js');
+const { encodeBatch, encodeControl, encodePayload } = await import('../../support/payloads.ts');
 
 const keyspace = new Keyspace();
 keyspace.set('k', 'v');

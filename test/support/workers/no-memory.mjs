@@ -1,6 +1,5 @@
 /** Runs commands that need more memory than the process may have. Prints what became of each, as JSON. */
 import { RequestWriter } from '../../../src/cluster/entry-payload.ts';
-import { encodeBatch, encodeControl, encodePayload } from '../../support/payloads.ts';
 import { limitMemory, outcome } from './limited-memory.mjs';
 
 const SLACK_KB = 560_000;
@@ -13,6 +12,7 @@ const long = new Uint8Array(1e8);
 limitMemory(SLACK_KB);
 const { Keyspace } = await import('holdfast');
 const { native } = await import('../../../dist/native/addon.js');
+const { encodeBatch, encodeControl, encodePayload } = await import('../../support/payloads.ts');
 
 /** An entry of a log with one command. */
 const entryOf = (...words) => {
